@@ -19,7 +19,7 @@ from gossipfl.learning.own.lone import left_out_outputs, train_lone_networks
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term, layers_for
 from gossipfl.learning.own.recipe import Recipe
-from gossipfl.learning.own.small_classes import Candidate, find_small, refit_small
+from gossipfl.learning.own.small_classes import Candidate, can_refit, find_small, refit_small
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # Fewer validation rows cannot choose by themselves, since they have also stopped the networks.
@@ -70,11 +70,11 @@ def with_small_classes(
     """The networks with the outputs of `refit_small`, whose line takes further hidden units."""
     spec = rows.spec
     history = History(rows, held)
-    if spec.loss != "cross-entropy" or not find_small(history).any():
+    recipe = recipe_of(models[0].manifest)
+    if not can_refit(spec, recipe) or not find_small(history).any():
         return models
     places, _ = history.sample()
     sample = history.take(places)
-    recipe = recipe_of(models[0].manifest)
     stand_ins = _train_stand_ins(history, sample, recipe)
     networks = [Term.of(spec, model.parameters) for model in models]
     mean = Term.sum(networks).times(1 / len(networks))

@@ -66,6 +66,7 @@ class Course:
     models: number of models that are trained from different random numbers and combined. None: as
         many as pay.
     tries_line: whether a line may replace some of the models, see `with_line`.
+    refits_small: see `with_small_classes`.
     is_solved: whether one ridge regression replaces the steps.
     sensitivity: that of the thresholds which anomaly detection measures after training.
     is_shown: whether a terminal gets a progress bar.
@@ -77,6 +78,7 @@ class Course:
     validation: float = 0.1
     models: int | None = 1
     tries_line: bool = False
+    refits_small: bool = False
     is_solved: bool = False
     sensitivity: Sensitivity = attrs.Factory(Sensitivity)
     is_shown: bool = True
@@ -277,9 +279,9 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
         runs.append((baseline, _watch(baseline, course, f"model {number + 1}, " * (count > 1))))
         models.append(attrs.evolve(first, parameters=baseline.parameters))
     baseline, last = max(runs, key=lambda run: run[1].number)
-    if course.tries_line:
-        if len(train) <= COMBINED_ROWS:
-            models = [*with_line(models, *judge.own_rows())]
+    if course.tries_line and len(train) <= COMBINED_ROWS:
+        models = [*with_line(models, *judge.own_rows())]
+    if course.refits_small:
         models = [*with_small_classes(models, *judge.own_rows())]
     model = combine(models)
     rate = baseline.rates.rate

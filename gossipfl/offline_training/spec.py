@@ -97,6 +97,7 @@ class TrainSpec(ModelSpec):
             validation=self.validation,
             models=None if is_ensemble else self.models or 1,
             tries_line=is_ensemble or (is_default and _is_wide_regression(manifest)),
+            refits_small=is_default,
             sensitivity=self.sensitivity,
         )
 

@@ -33,7 +33,13 @@ from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
 from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
-from gossipfl.learning.own.small_classes import Candidate, find_small, refit_small
+from gossipfl.learning.own.small_classes import (
+    CLASS_OPERATIONS,
+    Candidate,
+    can_refit,
+    find_small,
+    refit_small,
+)
 from gossipfl.learning.own.tied import Tied, misleads, prefer_used
 from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
@@ -182,6 +188,10 @@ class _Fit:
         self.trusts_shared = bool(self._of_shared.any())
         self._has_base = recipe.has_base(spec)
         self._can_tie = self._has_base and has_company and not self._has_values
+        self._shared_trust = SHARED_TRUST if has_company else 0.0
+        self._is_small = np.zeros(spec.outputs, np.bool_)
+        if can_refit(spec, recipe):
+            self._is_small = find_small(history)
         self._recipe = recipe
         self.operations = TABLE_OPERATIONS if self._has_base else 0
         self._candidates = candidates_for(
@@ -214,11 +224,12 @@ class _Fit:
             reliance = self._candidates.reliance(probabilities)
             self.uses_shared = reliance > RELIANCE_MIN and self.trusts_shared
             own = self._sum(probabilities, lone)
-        if self._has_base and has_classes:
-            candidate = Candidate(own, validated, trust=1.0 if tied is None else SHARED_TRUST)
-            own, validated = self._with_small(candidate, lone, drawn)
+        if self._is_small.any():
+            is_lone = self._has_base and tied is None
+            candidate = Candidate(own, validated, trust=1.0 if is_lone else self._shared_trust)
+            own, validated = self._refit_small(candidate, drawn)
         self._record(validated.astype(np.float32))
-        return own
+        return self._with_rare(own, lone) if self._has_base and has_classes else own
 
     @cached_property
     def _lines(self) -> Sequence[Term]:
@@ -278,30 +289,20 @@ class _Fit:
             self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)
             self.new_errors = wrong_classes(self.sample, validated)[~self._is_old]
 
-    def _with_small(
-        self, own: Candidate, lone: Term, drawn: ModelRows | None
-    ) -> tuple[Term, Float64Array]:
-        """A correction outvotes a small class, so its output is refitted.
+    def _refit_small(self, own: Candidate, drawn: ModelRows | None) -> tuple[Term, Float64Array]:
+        """The model with new outputs for its small classes, and its cross-validated outputs."""
+        candidates = [own]
+        if self.trusts_shared:
+            candidates.append(Candidate(self._shared, self._of_shared, self._shared_trust))
+        refit = refit_small(candidates, self.lone, self._history, self._recipe, drawn)
+        self.operations += CLASS_OPERATIONS * int(self._is_small.sum())
+        return refit.term(candidates), refit.outputs
 
-        With too few cases for that, the lone networks decide, until a teacher does.
-        """
-        sample = self.sample
-        term = own.term
-        validated = own.outputs
-        is_small = find_small(self._history)
-        if is_small.any():
-            candidates = [own]
-            if self.trusts_shared:
-                trust = SHARED_TRUST if self._can_tie else 0.0
-                candidates.append(Candidate(self._shared, self._of_shared, trust))
-            refit = refit_small(candidates, self.lone, self._history, self._recipe, drawn)
-            term = refit.term(candidates)
-            validated = refit.outputs
-        is_rare = find_rare(sample.spec, sample.targets)
-        is_known = is_rare & ~is_small & (sample.class_counts() > 0)
-        if is_known.any():
-            term = keep_rare(term, lone, sample, is_rare, is_known)
-        return term, validated
+    def _with_rare(self, own: Term, lone: Term) -> Term:
+        """With too few cases for a refit, the lone networks decide, until a teacher does."""
+        is_rare = find_rare(self.sample.spec, self.sample.targets)
+        is_known = is_rare & ~self._is_small & (self.sample.class_counts() > 0)
+        return keep_rare(own, lone, self.sample, is_rare, is_known) if is_known.any() else own
 
     def _robust_weights(self, *, has_habits: bool) -> Float64Array:
         """Beside rows that the shared model knows by heart, all others would look like outliers."""

@@ -6,6 +6,7 @@ competes with the given models, whose leads for the class are recalibrated (Plat
 result is their mean, weighted by their log losses.
 """
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -13,12 +14,13 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask, softmax
+from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.own.choice import LOGISTIC_INPUTS_MAX
 from gossipfl.learning.own.history import PARTS, SAMPLE_ROWS_MIN, History, spread
 from gossipfl.learning.own.line import LOGISTIC_PENALTY
 from gossipfl.learning.own.logistic import fit_odds, log_loss
 from gossipfl.learning.own.lone import Frame, left_out_outputs
-from gossipfl.learning.own.own_model import Term
+from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -29,6 +31,9 @@ CASES_MIN: Final = 3
 FACTOR_PENALTY: Final = 4.0
 # An offset is nearly free. This keeps it finite if the cases lie apart from all other rows.
 OFFSET_PENALTY: Final = 1e-3
+# The factor for the odds of a small class, so that it is answered from a probability of 40 % on.
+# The F1 score peaks below 50 %, and the share of right answers hardly moves.
+FAVOUR: Final = 1.5
 # The most cases that count as evidence. Those of one episode repeat each other.
 EVIDENCE: Final = 30
 # Is added to each sum of log losses. Smaller differences are chance.
@@ -36,6 +41,8 @@ LOSS_MIN: Final = 1.0
 # Of at most the first number of rows, the second number that look most like a case are all judged.
 SCANNED_ROWS: Final = 16_384
 HARD_ROWS: Final = 256
+# Multiply-adds that take about as long as the refit of one class.
+CLASS_OPERATIONS: Final = 50_000_000
 
 
 @attrs.frozen(eq=False)
@@ -65,6 +72,12 @@ class Refit:
     def term(self, candidates: Sequence[Candidate]) -> Term:
         pairs = zip(candidates, self.matrices, strict=True)
         return Term.sum([*(each.term.times(matrix) for each, matrix in pairs), self.line]).merged()
+
+
+def can_refit(spec: Sequential, recipe: Recipe) -> bool:
+    """For the classes of a perceptron that `can_join`. Pixels and long windows get no line."""
+    is_narrow = recipe.readings(spec.inputs) <= LOGISTIC_INPUTS_MAX
+    return spec.loss == "cross-entropy" and is_narrow and not is_linear(spec)
 
 
 def find_small(history: History) -> Mask:
@@ -232,15 +245,14 @@ class _Judge:
         count = cases.is_case.sum()
         evidence = count * EVIDENCE / (count + EVIDENCE)
         shares = softmax(-evidence * np.log(losses), axis=0)
-        return shares * factors, float(shares @ offsets)
+        return shares * factors, float(shares @ offsets) + math.log(FAVOUR)
 
 
 class _Lines:
     """Fits logistic regressions on the standardised columns."""
 
     def __init__(self, sample: ModelRows, parts: IndexArray, recipe: Recipe) -> None:
-        readings = recipe.readings(sample.spec.inputs)
-        used = slice(readings if readings <= LOGISTIC_INPUTS_MAX else 0)
+        used = slice(recipe.readings(sample.spec.inputs))
         frame = Frame.measure(sample, recipe)
         self._means = frame.means[used]
         self._factors = frame.factors[used]

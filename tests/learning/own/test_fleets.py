@@ -105,11 +105,11 @@ def test_a_small_device_takes_the_curve_of_a_large_one_at_its_level(tmp_path, le
     assert error(small, mild) < most
 
 
-def sensor_rows(rng, count: int, is_two_sided: bool = False):
-    """A fault shifts three of eight readings in 1 % of the rows."""
+def sensor_rows(rng, count: int, is_two_sided: bool = False, columns: int = 8):
+    """A fault shifts three readings in 1 % of the rows."""
     is_fault = rng.permutation(count) < count // 100
     shifts = is_fault * (rng.choice([-1.3, 1.3], count) if is_two_sided else 1)
-    readings = rng.normal(size=(count, 8))
+    readings = rng.normal(size=(count, columns))
     readings[:, :3] += np.outer(shifts, [2.2, -1.8, 1.6])
     return readings, np.where(is_fault, "fault", "ok")
 
@@ -137,6 +137,14 @@ def test_train_finds_a_rare_fault_as_well_as_a_line():
     rng = np.random.default_rng(0)
     model = gossipfl.train(sensor_rows(rng, 3000))
     assert f1_of(model, *sensor_rows(rng, 30_000)) > 0.65
+
+
+def test_a_rare_fault_is_found_in_a_table_that_is_too_wide_for_pieces(tmp_path):
+    rng = np.random.default_rng(0)
+    log = sensor_rows(rng, 3000, columns=60)
+    later = sensor_rows(rng, 20_000, columns=60)
+    for model in (gossipfl.train(log), *own_models(tmp_path, [log], 0)):
+        assert f1_of(model, *later) > 0.45
 
 
 def pump_rows(rng, subject: str, count: int, share: float):

@@ -14,6 +14,7 @@ from gossipfl.learning.own.choice import wrong_classes
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
+from gossipfl.learning.own.small_classes import can_refit
 from gossipfl.learning.own.unmet.classes import distil_classes
 from gossipfl.learning.own.unmet.credible import (
     find_known,
@@ -111,7 +112,7 @@ def _distil(
         probes = draw_probes(sample.features, table, quantiles_of(table))
     can_bend = not is_linear(sample.spec)
     base_table = recipe.table if recipe.has_base(sample.spec) else None
-    pupil = _Pupil(sample, weights, is_rare, can_bend, base_table)
+    pupil = _Pupil(sample, weights, is_rare, can_bend, base_table, can_refit(sample.spec, recipe))
     if shared is not None:
         own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
@@ -166,6 +167,7 @@ class _Pupil:
 
     weights: f64[n] of the sample.
     table: if it `has_base`. Its rows and the drawn ones then have to confirm a teacher.
+    is_refitted: see `can_refit`.
     """
 
     sample: ModelRows
@@ -173,6 +175,7 @@ class _Pupil:
     is_rare: Mask
     can_bend: bool
     table: Pieces | None
+    is_refitted: bool
 
     def learn(
         self,
@@ -194,7 +197,8 @@ class _Pupil:
             )
         if self.table is not None and sample.spec.loss == "cross-entropy":
             is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)
-            is_known &= ~find_learnt(own, sample, self.weights, self.is_rare)
+        if self.is_refitted:
+            is_known = is_known & ~find_learnt(own, sample, self.weights, self.is_rare)
         if self.is_rare.any():
             own = keep_rare(own, teacher, sample, self.is_rare, is_known)
         if sample.spec.loss == "binary":
