@@ -1,13 +1,21 @@
 """The kept rows of a machine that only copy an earlier one. They neither teach nor judge."""
 
-from collections.abc import Collection
+from collections.abc import Sequence
 from functools import reduce
 
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.dataset import Dataset, are_lessons, is_time, joined_rows, moments_of_rows
-from gossipfl.data.quality.copies import find_copied_rows
+from gossipfl.common.arrays import Float64Array, IndexArray, Mask
+from gossipfl.data.dataset import (
+    Dataset,
+    are_lessons,
+    is_time,
+    joined_rows,
+    moments_of_rows,
+    pieces,
+)
+from gossipfl.data.known_rows import Keys
+from gossipfl.data.quality.copies import find_copied_rows, keys_of
 from gossipfl.sources.source import Source
 from gossipfl.sources.training_rows import TrainingRows
 
@@ -22,16 +30,15 @@ class CopiedRows:
         """may_have: False if all rows count."""
         self._rows = rows
         self._may_have = may_have
-        self._moments: Float64Array | None = None
-
-    def note_change(self) -> None:
-        self._moments = None
+        self._found: tuple[object, Float64Array] = None, np.zeros(0)
 
     @property
     def moments(self) -> Float64Array:
-        if self._moments is None:
-            self._moments = self._find() if self._may_have else np.zeros(0)
-        return self._moments
+        readings = self._rows.readings
+        version = readings.seen, readings.removed
+        if self._may_have and version != self._found[0]:
+            self._found = version, self._find()
+        return self._found[1]
 
     def among(self, rows: Dataset) -> Mask:
         if not self.moments.size:
@@ -46,18 +53,27 @@ class CopiedRows:
     def _find(self) -> Float64Array:
         source = self._rows.folder
         stated = [*source.taught.stated.copy()] if isinstance(source, Source) else []
-        parts = [_without_time(rows, stated) for rows in self._rows.readings.kept_once()]
-        if not any(parts):
+        parts = [(rows, _find_untimed(rows, stated)) for rows in self._rows.readings.kept_once()]
+        parts = [(rows, places) for rows, places in parts if places.size]
+        if not parts:
             return np.zeros(0)
-        rows = reduce(joined_rows, filter(None, parts))
-        rows = rows.take(moments_of_rows(rows).argsort(kind="stable"))
-        return moments_of_rows(rows)[find_copied_rows(rows)]
+        keys = np.sort(np.concatenate([_keys_of(rows, places) for rows, places in parts]))
+        if (keys[1:] != keys[:-1]).all():  # this spares a copy of all rows
+            return np.zeros(0)
+        joined = reduce(joined_rows, (rows.take(places) for rows, places in parts))
+        joined = joined.take(moments_of_rows(joined).argsort(kind="stable"))
+        return moments_of_rows(joined)[find_copied_rows(joined)]
 
 
-def _without_time(rows: Dataset, stated: Collection[float]) -> Dataset | None:
+def _find_untimed(rows: Dataset, stated: Sequence[float]) -> IndexArray:
     """Rows with different times are different events. That of a call says nothing."""
     if rows.stamps is None:
-        return None
+        return np.zeros(0, np.int64)
     moments = moments_of_rows(rows)
-    places = np.flatnonzero(~is_time(moments) | (are_lessons(rows) & ~np.isin(moments, [*stated])))
-    return rows.take(places) if places.size else None
+    return np.flatnonzero(~is_time(moments) | (are_lessons(rows) & ~np.isin(moments, stated)))
+
+
+def _keys_of(rows: Dataset, places: IndexArray) -> Keys:
+    targets = rows.targets.reshape(len(rows), -1)
+    parts = (places[piece] for piece in pieces(len(places), rows.features.shape[1]))
+    return np.concatenate([keys_of(rows.features[x], targets[x].astype(float)) for x in parts])

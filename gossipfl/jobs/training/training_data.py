@@ -325,7 +325,6 @@ class TrainingData(Inputs):
         readings = self._readings[machine]
         removed = readings.removed
         new: Dataset | None = change() if is_brief else await self._run_blocking(change)
-        self.copies[machine].note_change()
         has_removed = readings.removed != removed
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed
