@@ -59,7 +59,12 @@ class Evidence:
             else:
                 limited = self.tents @ total
                 total += self._limit_one(heights, self.answers + limited, found - limited, first)
-        return total if self._has_classes else total + self._find_lost(total, found)
+        if self._has_classes:
+            return total
+        total += self._find_lost(total, found)
+        # A change that has passed can remain as two opposite ones, whose limits differ.
+        is_larger = np.abs(self.tents @ total).sum() > np.abs(found).sum()
+        return np.asarray(changes.sum(0)) if is_larger else total
 
     def _shows_everywhere(self, effect: Float64Array) -> bool:
         """Whether the newest lessons that gain by it span most rows in each column."""
