@@ -26,7 +26,7 @@ from tests.chance import seeded
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted, Machine
 from tests.simulation.test_answers import facts
-from tests.simulation.test_lessons import ask, call, only_calls, teach
+from tests.simulation.test_lessons import ask, call, only_calls, rooms, teach
 from tests.simulation.test_private import frames
 
 HOURS = 3, 7, 12, 19, 23
@@ -612,3 +612,20 @@ async def test_a_question_on_the_unit_of_lessons_names_no_file(autojump_clock, c
             await teach(hall, [lesson])
         await until(lambda: not hall.agent.context.concerns.question(""), within_s=60)
         assert await evening(hall) == USUAL
+
+
+async def test_lessons_of_a_stuck_sensor_leave_the_correction_once_they_are_found(
+    autojump_clock, cluster, later, rng
+):
+    async with thermostat(cluster, rooms(rng, 200)) as hall:
+        for lesson in rooms(rng, 100, -5, 3):
+            lesson["readings"]["outdoor"] = 10.0
+            reply = await call(hall, "learn", lesson)
+            if "outdoor was stuck" in reply.get("note", ""):
+                break
+            await trio.sleep(0.05)
+        else:
+            pytest.fail("no receipt names the sensor")
+        await call(hall, "learn", lesson | {"value": 22.5})
+        answer = await ask(hall, {"outdoor": 10.0, "pressure": 1010})
+        assert answer["value"] == pytest.approx(19.5, abs=1)

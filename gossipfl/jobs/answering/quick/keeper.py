@@ -202,13 +202,18 @@ class QuickKeeper:
                 await self._late.note(feed.inputs, machine, new, self._progress.newest_row_s)
             if not lost and new is not None:
                 self._arrival = self._arrival.followed_by(len(new), self._clock())
-            if not feed.has_lessons or feed.version is None or lost:
+            # Rows that the screening has rejected since must not wait for the next model.
+            state = feed.inputs.screening.state
+            is_rescreened = feed.screened not in (None, state)
+            if not feed.has_lessons or feed.version is None or lost or is_rescreened:
                 model = self._choose()
                 if model is None:
                     feed.screened = None
                     return
                 await self._run_blocking(self._load, feed, model, None if lost else new, True)
                 feed.version = model
+                if is_rescreened:
+                    feed.screened = state
             if new is not None and not lost:
                 # A thread would take longer than one step of the layer.
                 run = run_inline if len(new) == 1 else self._run_blocking
