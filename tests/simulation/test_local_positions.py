@@ -72,7 +72,8 @@ async def test_a_further_text_shifts_no_position(autojump_clock, cluster):
     same = pytest.approx(model.predict(rows), rel=1e-4)
     assert model.predict(frame.to_numpy()) == same
     assert model.predict(frame) == same
-    assert run_export(model, cluster.folder, frame, "mode=boost").ravel() == same
+    lasting = pytest.approx(gossipfl.Model(model.trained.faded()).predict(rows), rel=1e-4)
+    assert run_export(model, cluster.folder, frame, "mode=boost").ravel() == lasting
 
 
 @pytest.mark.parametrize(
