@@ -42,5 +42,6 @@ def test_labels_by_id_are_late_also_if_the_rows_are_quick():
     moments = 1000.0 + np.arange(200)
     now_s = moments[-1] + 60
     clocks = {"started_s": 0.0, "now_s": now_s, "newest_row_s": now_s}
-    assert age_of(moments, Arrival(1, now_s, 1.0), **clocks) == pytest.approx(60, abs=2)
-    assert age_of(moments, Arrival(1, moments[-1] + 0.1, 1.0), **clocks) < 2
+    arrival = Arrival(1, now_s, 1.0)
+    assert age_of(moments, arrival, **clocks, delay_s=60) == pytest.approx(60, abs=2)
+    assert age_of(moments, arrival, **clocks, delay_s=0.1) < 2

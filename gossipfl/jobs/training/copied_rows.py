@@ -1,6 +1,5 @@
 """The kept rows of a machine that only copy an earlier one. They neither teach nor judge."""
 
-from collections.abc import Sequence
 from functools import reduce
 
 import numpy as np
@@ -16,7 +15,6 @@ from gossipfl.data.dataset import (
 )
 from gossipfl.data.known_rows import Keys
 from gossipfl.data.quality.copies import find_copied_rows, keys_of
-from gossipfl.sources.source import Source
 from gossipfl.sources.training_rows import TrainingRows
 
 
@@ -51,9 +49,7 @@ class CopiedRows:
         return None if is_copy.all() else rows.take(np.flatnonzero(~is_copy))
 
     def _find(self) -> Float64Array:
-        source = self._rows.folder
-        stated = [*source.taught.stated.copy()] if isinstance(source, Source) else []
-        parts = [(rows, _find_untimed(rows, stated)) for rows in self._rows.readings.kept_once()]
+        parts = [(rows, _find_candidates(rows)) for rows in self._rows.readings.kept_once()]
         parts = [(rows, places) for rows, places in parts if places.size]
         if not parts:
             return np.zeros(0)
@@ -65,12 +61,12 @@ class CopiedRows:
         return moments_of_rows(joined)[find_copied_rows(joined)]
 
 
-def _find_untimed(rows: Dataset, stated: Sequence[float]) -> IndexArray:
-    """Rows with different times are different events. That of a call says nothing."""
+def _find_candidates(rows: Dataset) -> IndexArray:
+    """A log's rows with times are different events. A program can teach any lesson again."""
     if rows.stamps is None:
         return np.zeros(0, np.int64)
     moments = moments_of_rows(rows)
-    return np.flatnonzero(~is_time(moments) | (are_lessons(rows) & ~np.isin(moments, stated)))
+    return np.flatnonzero(~is_time(moments) | are_lessons(rows))
 
 
 def _keys_of(rows: Dataset, places: IndexArray) -> Keys:

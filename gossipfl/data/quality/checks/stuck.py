@@ -17,7 +17,7 @@ from gossipfl.common.arrays import IndexArray, Mask, distinct, runs
 from gossipfl.common.durations import WORDS, describe_duration
 from gossipfl.common.time_units import DAY_S, HOUR_S, WEEK_S
 from gossipfl.data.cleaning.timeline import Timeline
-from gossipfl.data.dataset import Dataset, are_lessons
+from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.quality.checks.nonsense import MENDED
@@ -124,12 +124,23 @@ class StuckInputs(Check):
         if not (is_harmed and law.relies_on(others, lane.place)):
             return None
         numbers = distinct(readings[is_stuck])
+        frozen_since = np.inf
+        if is_stuck[-1] and rows.stamps is not None:
+            frozen_since = moments_of_rows(rows)[runs(readings)[0][-1]]
+
+        def among(others: Dataset) -> Mask:
+            """Since the sensor froze, also labels that happen to fit would bend the model."""
+            is_doubtful = law.are_wrong(others)
+            if others.stamps is not None:
+                is_doubtful |= moments_of_rows(others) > frozen_since
+            return np.asarray(np.isin(others.features[:, lane.place], numbers) & is_doubtful)
+
         return Finding(
             cause=Cause.FROZEN if is_stuck[-1] else Cause.NONSENSE,
             column=lane.name,
             text=f"{count_rows(int(is_stuck.sum()))} in which {lane.name} was stuck or missing",
             rows=is_stuck,
-            among=lambda x: np.isin(x.features[:, lane.place], numbers) & law.are_wrong(x),
+            among=among,
         )
 
     def _is_harmed(self, law: Law, rows: Dataset, places: IndexArray) -> bool:

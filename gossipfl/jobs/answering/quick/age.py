@@ -43,8 +43,10 @@ def age_of(
     started_s: float,
     now_s: float,
     newest_row_s: float | None,
+    delay_s: float = 0.0,
 ) -> float:
     """moments: of the lessons, ascending.  newest_row_s: of any row, also without a label.
+    delay_s: from the question with the newest lesson's id to its label.
 
     Rows from before the node's start can be a log that is played back. They also age from their
     arrival, like those without dates.
@@ -59,17 +61,16 @@ def age_of(
     if started_s <= newest_s <= now_s + GAP_MIN_S:
         # The rows of one call have no times of their own, and can be from months.
         at_once = len(moments) - int(moments.searchsorted(newest_s - AT_ONCE_S, "right"))
-        return max(by_clock, min(arrival.rows, at_once) / 2 + _count_pending(moments, arrival))
+        return max(by_clock, min(arrival.rows, at_once) / 2 + _count_pending(moments, delay_s))
     age = min(by_clock, arrival.age(now_s))
     if newest_row_s is None or newest_row_s >= started_s:  # it can be the time of a file's change
         return age
     return max(age, (newest_row_s - newest_s) / gap_s)
 
 
-def _count_pending(moments: Float64Array, arrival: Arrival) -> float:
-    """The rows that had followed the newest lesson when its label came, however short their gap."""
+def _count_pending(moments: Float64Array, delay_s: float) -> float:
+    """The questions that have followed a lesson within this delay, however short their gaps."""
     span_s = float(moments[-1] - moments[0])
-    delay_s = arrival.at_s - float(moments[-1]) - AT_ONCE_S
-    if delay_s <= 0 or span_s <= AT_ONCE_S:
+    if delay_s <= AT_ONCE_S or span_s <= AT_ONCE_S:
         return 0.0
-    return delay_s / span_s * (len(moments) - 1)
+    return (delay_s - AT_ONCE_S) / span_s * (len(moments) - 1)

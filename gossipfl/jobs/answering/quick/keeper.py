@@ -16,7 +16,7 @@ from gossipfl.answers.measured.intervals import find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.copies import find_copies
 from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
@@ -71,6 +71,7 @@ class QuickKeeper:
         self._is_outdated = inherited is not None and inherited.bounds is None
         self._inherited = None if self._is_outdated else inherited
         self._first_answers, self._arrival = _decode(context.saved.kept.get(QUICK_LAYER))
+        self._delay_s = 0.0
         self._feed: _Feed | None = None
         self._progress = self._job_progress = context.progress
         self._outlook: Outlook | None = None
@@ -161,6 +162,7 @@ class QuickKeeper:
             started_s=self._started_s,
             now_s=self._clock(),
             newest_row_s=self._progress.newest_row_s,
+            delay_s=self._delay_s,
         )
         return stage_of(age)
 
@@ -202,6 +204,8 @@ class QuickKeeper:
                 await self._late.note(feed.inputs, machine, new, self._progress.newest_row_s)
             if not lost and new is not None:
                 self._arrival = self._arrival.followed_by(len(new), self._clock())
+                asked_s = float(moments_of_rows(new).max())
+                self._delay_s = self._clock() - asked_s if are_lessons(new).all() else 0.0
             # Rows that the screening has rejected since must not wait for the next model.
             state = feed.inputs.screening.state
             is_rescreened = feed.screened not in (None, state)
