@@ -3,7 +3,6 @@
 layer         keeps the newest lessons, and decides when the candidates learn them again
 lessons       their table, and the rows that were only taught again
 stored        a sample of all rows
-order         the lessons whose order follows their values
 grid          the columns and knots of all curves
 clocks        the phase of a sine and a cosine, and curves over it
 changes       change-point detection over the ranges of each column
