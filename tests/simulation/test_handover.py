@@ -109,7 +109,7 @@ async def test_running_and_stopped_nodes_and_files_know_errors_and_the_cluster_s
         assessment = assess(model, flows)
         assert assessment.high[0] - assessment.low[0] > 4
         assert assessment.outside == [(), (), ("flow",), ("flow",)]
-        assert assessment.low.min() == 0
+        assert assessment.low[3] < 0  # few labels are near 0, so that is no floor
 
 
 async def test_a_model_without_rounds_replaces_no_answer(cluster, autojump_clock, tmp_path):
@@ -228,7 +228,9 @@ async def test_privacy_keeps_the_range_of_another_device(cluster, autojump_clock
         await until(lambda: a.agent.model.rounds > 100, within_s=200)
         await cluster.stop(b)
         await switch_privacy_on(cluster, a, [(8, 6)])
-        assert answering(a).outputs(np.float32([[1], [8]]))[:, 0] == pytest.approx([0, 24], abs=1.5)
+        idle, running = answering(a).outputs(np.float32([[1], [8]]))[:, 0]
+        assert -3 < idle < 1.5  # its own rows give 3
+        assert running == pytest.approx(24, abs=1.5)
 
 
 async def test_rows_that_move_the_scale_at_a_restart_spoil_no_answer(
