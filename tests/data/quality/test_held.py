@@ -65,3 +65,49 @@ def test_one_row_that_is_corrected_again_and_again_is_no_stuck_input():
     rows.targets[740:790] = 1500
     rows.targets[790:] = 2500
     assert not any(x.column == "sun" for x in screen(rows, SCHEMA, Reference()).findings)
+
+
+PUMP = Schema(columns=("speed", "load"), target="power", target_scale=[(50, 10)])
+
+
+def pump(shown, true, offsets=0.0, noise=0.2) -> Dataset:
+    """250 sound rows, and then rows with these shown and true speeds."""
+    rng = np.random.default_rng(0)
+    sound = rng.uniform(15, 30, 250).round(2)
+    load = rng.uniform(0, 10, 250 + len(shown))
+    power = 2 * np.append(sound, true) + load + rng.normal(0, noise, len(load))
+    power[250:] += offsets
+    features = np.column_stack([np.append(sound, shown), load]).astype("f4")
+    targets = power[:, None].astype("f4")
+    return Dataset(features=features, targets=targets, columns=PUMP.names, source="")
+
+
+def blames_speed(rows: Dataset) -> bool:
+    return any(x.column == "speed" for x in screen(rows, PUMP, Reference()).findings)
+
+
+@pytest.mark.parametrize("flicker", [0, 0.01])
+@pytest.mark.parametrize("noise", [0.2, 1.5])
+@pytest.mark.parametrize(
+    ("levels", "lengths"),
+    [((0, 6), (120, 60)), ((0, 20), (120, 2)), ((0, -6, 0), (60, 60, 60)), ((0, 6, 12), (50,) * 3)],
+)
+def test_a_step_of_the_target_beside_a_held_input_is_no_stuck_input(
+    levels, lengths, noise, flicker
+):
+    offsets = np.repeat(levels, lengths)
+    speed = 22 + flicker * (np.arange(len(offsets)) % 2)
+    assert not blames_speed(pump(speed, speed, offsets, noise))
+
+
+@pytest.mark.parametrize("numbers", [(22.5,), (22.5, 22.51), (22.49, 22.5, 22.51), (19.9, 20.0)])
+def test_a_stuck_input_is_found_beside_a_slow_drift_although_it_flickers(numbers):
+    shown = np.random.default_rng(1).choice(numbers, 120)
+    screened = screen(pump(shown, np.linspace(26, 29, 120)), PUMP, Reference())
+    assert np.flatnonzero(screened.skipped).tolist() == [*range(250, 370)]
+    assert [x.column for x in screened.findings if x.cause is Cause.STUCK] == ["speed"]
+
+
+def test_a_steady_input_with_noise_is_not_stuck_although_the_target_drifts():
+    speed = np.random.default_rng(1).normal(22, 0.04, 120).round(2)
+    assert not blames_speed(pump(speed, speed, np.linspace(0, 8, 120)))

@@ -40,6 +40,17 @@ HOLDS_MIN: Final = 3
 HOLD_ROWS: Final = 4
 # The labels beside a stuck input have this many times the usual squared error.
 HARMED: Final = 2.0
+# Up to this many steps in the errors are changes of the law. A step makes at least this share of
+# its height between this many rows before and after it, which a drift does not.
+STEPS_MAX: Final = 3
+STEP_SHARE: Final = 0.4
+STEP_ROWS: Final = 5
+# A stuck input can flicker between this many numbers, which fill this share of its rows.
+FLICKER_NUMBERS: Final = 3
+FLICKER_SHARE: Final = 0.9
+# The numbers lie within this share of the column's usual range, and change at least this often.
+FLICKER_WIDTH: Final = 0.02
+FLICKERS_MIN: Final = 4
 
 
 class Stuck(Check):
@@ -109,15 +120,18 @@ class StuckInputs(Check):
     def _find(self, rows: Dataset, lane: Lane) -> Finding | None:
         readings = rows.features[:, lane.place]
         is_stuck = np.zeros(len(rows), np.bool_)
-        for start, end in zip(*_odd_runs(readings, USUAL_TIMES), strict=True):
+        newest_start = len(rows)
+        for start, end in (*_constant_runs(readings), *_flickering_runs(readings)):
             # The first rows can be older than the sensor.
             if start > 0 and (end < len(rows) or _keeps_moving(rows.targets[start:])):
-                is_stuck[start:end] = readings.min() < readings[start] < readings.max()
+                is_stuck[start:end] = True
+                if end == len(rows):
+                    newest_start = min(newest_start, start)
         if not is_stuck.any() or np.count_nonzero(np.diff(readings)) < FIRST_ROWS:
             return None
         law = Law.of(rows, ~is_stuck, self._outputs)
         if is_stuck[-1]:  # a problem is shown for this run, so earlier ones are no evidence for it
-            newest = np.arange(runs(readings)[0][-1], len(rows))
+            newest = np.arange(newest_start, len(rows))
             is_stuck[newest] = self._is_harmed(law, rows, newest)
         is_harmed = is_stuck.any() and self._is_harmed(law, rows, np.flatnonzero(is_stuck))
         others = rows.features[spread(np.flatnonzero(~is_stuck))]
@@ -126,7 +140,7 @@ class StuckInputs(Check):
         numbers = distinct(readings[is_stuck])
         frozen_since = np.inf
         if is_stuck[-1] and rows.stamps is not None:
-            frozen_since = moments_of_rows(rows)[runs(readings)[0][-1]]
+            frozen_since = moments_of_rows(rows)[newest_start]
 
         def among(others: Dataset) -> Mask:
             """Since the sensor froze, also labels that happen to fit would bend the model."""
@@ -147,7 +161,71 @@ class StuckInputs(Check):
         stuck = rows.take(spread(places))
         labels = stuck.target_matrix(self._outputs)
         errors = labels - law.answer(stuck.features)
+        if not rows.classification:
+            errors = _without_steps(errors)
         return bool(min(errors.var(0).sum(), labels.var(0).sum()) > HARMED * law.usual)
+
+
+def _constant_runs(readings: Numbers) -> Iterator[tuple[int, int]]:
+    """The start and end of each odd run of one number, unless that is at an end of the range."""
+    for start, end in zip(*_odd_runs(readings, USUAL_TIMES), strict=True):
+        if readings.min() < readings[start] < readings.max():
+            yield start, end
+
+
+def _flickering_runs(readings: Numbers) -> Iterator[tuple[int, int]]:
+    """The same for runs in which only the last digit changes. These runs can overlap."""
+    sample = distinct(readings[spread(np.arange(len(readings)))])
+    margin = len(sample) // 20
+    width = FLICKER_WIDTH * (float(sample[-1 - margin]) - float(sample[margin]))
+    if not width > 0:
+        return
+    # Numbers within `width` of each other share a cell in one of two staggered grids.
+    for shift in (0.0, 0.5):
+        cells = np.floor(readings / (2 * width) + shift)
+        for start, end in zip(*_odd_runs(cells, USUAL_TIMES), strict=True):
+            run = readings[start:end]
+            rests = np.array([0, readings.min(), readings.max()])
+            if np.abs(rests - np.median(run)).min() > 2 * width and _flickers(run):
+                yield start, end
+
+
+def _flickers(run: Numbers) -> bool:
+    """A sound sensor on a steady quantity has noise, and so it shows more numbers."""
+    counts = np.sort(np.unique(run, return_counts=True)[1])
+    has_few_numbers = counts[-FLICKER_NUMBERS:].sum() >= FLICKER_SHARE * len(run)
+    return bool(has_few_numbers and np.count_nonzero(np.diff(run)) >= FLICKERS_MIN)
+
+
+def _without_steps(errors: Numbers) -> Numbers:
+    """The errors f64[n, k] around their levels between a few steps, by binary segmentation.
+
+    A change of the law moves the errors once. Beside a stuck input they keep moving.
+    """
+    parts = [errors]
+    for _ in range(STEPS_MAX):
+        steps = [_find_step(part) for part in parts]
+        best = int(np.argmax([gain for gain, _ in steps]))
+        gain, row = steps[best]
+        if not gain:
+            break
+        parts[best : best + 1] = np.split(parts[best], [row])
+    return np.concatenate([part - part.mean(0) for part in parts])
+
+
+def _find_step(errors: Numbers) -> tuple[float, int]:
+    """The sum of squares that the best step explains, or 0 without one, and the row after it."""
+    count = len(errors)
+    if count < 2:
+        return 0.0, 0
+    before = np.arange(1, count)
+    sums = (errors - errors.mean(0)).cumsum(0)[:-1]
+    gains = np.square(sums).sum(1) * count / (before * (count - before))
+    row = int(gains.argmax()) + 1
+    height = errors[row:].mean(0) - errors[:row].mean(0)
+    jump = errors[row:][:STEP_ROWS].mean(0) - errors[:row][-STEP_ROWS:].mean(0)
+    is_sudden = jump @ height >= STEP_SHARE * (height @ height)
+    return (float(gains.max()), row) if is_sudden else (0.0, 0)
 
 
 def _keeps_moving(labels: Numbers) -> bool:
