@@ -30,9 +30,21 @@ ROUNDING: Final = 1e-9
 _SUMMED: Final = (*METERED, "length", "area", "mass", "charge", "information", "duration", "angle")
 _LEVELS: Final = r"pressure(?: drop)?|druck|temperature?|humidity"
 _ENDS_IN_LEVEL: Final = re.compile(rf"(?:{_LEVELS})$")
-_HAS_LEVEL: Final = any_word(rf"{_LEVELS}|temp|dp|delta p")
+# What a tank or a scale shows. Its unit can be that of a meter.
+_CONTENTS: Final = r"level|fill|füllstand|pegel|weight|gewicht|depth|height|thickness"
+_CONTENT_QUANTITIES: Final = ("length", "volume", "mass")
+_HAS_CONTENT: Final = any_word(_CONTENTS)
+# Quantities that cannot be added up, and the statistics that loggers compute only of these.
+_MOMENTARY: Final = (
+    r"temp|dp|delta p|moisture|concentration|co ?2|t?voc|ph|conductivity|turbidity|viscosity"
+    r"|density|vibration|speed|velocity|acceleration|frequency|torque|force|strain|voltage"
+    r"|resistance|rms|amplitude|mean|avg|average"
+)
+_HAS_LEVEL: Final = any_word(rf"{_LEVELS}|{_CONTENTS}|{_MOMENTARY}")
 _COUNTS: Final = any_word(
     r"totals?|sum|meter|count(?:s|er)?|cumulative|accumulated|hours?|time|cycles|starts|energy"
+    r"|runtime|alarms|events|consumption|consumed|usage|used|produced|saved|avoided|emissions?"
+    r"|\w*zähler\w*|\w*verbrauch|\w*stunden|gesamt\w*"
 )
 
 
@@ -41,6 +53,8 @@ def is_never_counted(name: str, quantity: str) -> bool:
 
     name: from `name_words`.  quantity: that of its unit, or "".
     """
+    if quantity in _CONTENT_QUANTITIES:
+        return bool(_HAS_CONTENT.search(name) and not _COUNTS.search(name))
     if quantity:
         return quantity not in _SUMMED
     return bool(
