@@ -239,6 +239,7 @@ class FileFormat(FormatFields):
             whole=tuple(name for name in known.whole if find(name)),
             codes=tuple((name, code) for name, code in known.codes if find(name)),
             input_codes=self._input_codes(schema),
+            lesson_codes=self._lesson_codes(schema),
             texts=hidden_among(known.texts, (rule.values for rule in schema.recipe)),
             units=tuple(
                 (name, unit)
@@ -259,6 +260,13 @@ class FileFormat(FormatFields):
         found |= self.codes(inputs)
         pairs = ((inputs[own], code) for own, codes in found.items() for code in codes)
         return tuple(dict.fromkeys(pair for pair in pairs if math.isfinite(pair[1])))[:NAMES_MAX]
+
+    def _lesson_codes(self, schema: "Schema") -> tuple[tuple[str, float], ...]:
+        """See `KnownFormat`. A setting names all codes of its column."""
+        pairs = self.known.lesson_codes
+        names = {name for name, _ in pairs}
+        settled = {name for name in names if self.codes(self.own([name], schema))}
+        return tuple(pair for pair in pairs if pair[0] not in settled)
 
     @property
     def date_order(self) -> DayFirst:

@@ -76,6 +76,7 @@ class KnownFormat:
     units: pairs of a column and the unit of its numbers.
     codes: pairs of a column and a number that stands for its missing readings.
     input_codes: those of a model's inputs and those of `--missing`, by the cluster's names.
+    lesson_codes: the same for well-known codes in lessons. They can be real readings.
     steps: are subtracted from the inputs of the model. Only releases up to 0.7 add any.
     sources: words in the paths of all recordings of the training, such as Accelerometer.
     texts: those of the device's own rows that the model has under opaque names.
@@ -92,6 +93,9 @@ class KnownFormat:
     sources: tuple[str, ...] = attrs.field(default=(), validator=max_len(SOURCES_MAX))
     texts: tuple[str, ...] = attrs.field(default=(), validator=max_len(NAMES_MAX))
     input_codes: tuple[tuple[str, float], ...] = attrs.field(
+        default=(), validator=max_len(NAMES_MAX)
+    )
+    lesson_codes: tuple[tuple[str, float], ...] = attrs.field(
         default=(), validator=max_len(NAMES_MAX)
     )
 
@@ -111,6 +115,7 @@ class KnownFormat:
             sources=self.sources or later.sources,
             texts=tuple(dict.fromkeys((*self.texts, *later.texts)))[:NAMES_MAX],
             input_codes=later.input_codes or self.input_codes,
+            lesson_codes=tuple(dict.fromkeys(self.lesson_codes + later.lesson_codes))[:NAMES_MAX],
         )
 
     def encode(self) -> bytes:

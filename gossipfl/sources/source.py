@@ -12,9 +12,11 @@ from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.opaque_texts import is_opaque
-from gossipfl.data.cells.words import clean_text
+from gossipfl.data.cells.words import Names, clean_text
+from gossipfl.data.cleaning.codes import listed_codes
 from gossipfl.data.cursors.files import newest_files
 from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.data.known_format import NAMES_MAX, KnownFormat
 from gossipfl.data.matching import read_matched
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.faults import file_errors
@@ -129,6 +131,19 @@ class Source(Folder):
             given = self.format.with_texts(sorted(map(clean_text, texts)), rules)
             if given is not self.format:
                 self.follow_format(given)
+
+    def note_codes(self, lessons: Iterable["Result"]) -> None:
+        """Remember the well-known codes in the readings of lessons, which exports need."""
+        if self.schema.independent:  # an export of a private model must not depend on single rows
+            return
+        found = dict.fromkeys(listed_codes(row for lesson in lessons for row in lesson.readings))
+        if not found:
+            return
+        shared_names = {own: name for name, own in self.own_format.own_names(self.schema).items()}
+        find_own = Names(shared_names).find
+        pairs = tuple((shared_names.get(find_own(key) or key, key), code) for key, code in found)
+        if not {*pairs} <= {*self.format.known.lesson_codes}:
+            self.follow_format(self.format.after(KnownFormat(lesson_codes=pairs[:NAMES_MAX])))
 
     def note_lessons(self, changed: Sequence["Result"], read_newest: ReadNewest) -> None:
         """Lessons were read from the disk, or these have just been stored. It can block."""

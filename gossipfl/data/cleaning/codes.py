@@ -1,6 +1,6 @@
 """Numbers that sensors, loggers and weather services return if they have no reading."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
 import numpy as np
@@ -25,6 +25,10 @@ POSSIBLE: Final = (-99.0, -99.9, 999.0, 9999.0, 99999.0)
 # has -45 or 130 °C, and an HTU21D -46.85 °C, 998 or 999. Controllers of heatings have 888.8.
 COMMON: Final = (85.0, 185.0, -45.0, 130.0, -46.85, 998.0, 99.9, 999.9, 9999.9, 888.8)
 CODES: Final = (*RARE, *POSSIBLE, *COMMON)
+# Each code by the cells that a program can send for it.
+_CODE_OF_CELL: Final[Mapping[object, float]] = {
+    cell: code for code in CODES for cell in (float(np.float32(code)), code, f"{code:.12g}")
+}
 
 # Distance of a code from the middle 90 % of all other readings, in multiples of their range.
 FAR: Final = 10.0
@@ -46,6 +50,14 @@ HUGE: Final = 99_000.0
 HUGE_TIMES: Final = 50.0
 # The most different codes of one sensor.
 KINDS_MAX: Final = 3
+
+
+def listed_codes(rows: Iterable[Mapping[str, object]]) -> Iterator[tuple[str, float]]:
+    """(name, code) for each cell that is one of `CODES`. It can be a real reading."""
+    for row in rows:
+        for name, cell in row.items():
+            if cell in _CODE_OF_CELL:
+                yield name, _CODE_OF_CELL[cell]
 
 
 def stands_out(place: int, codes: Numbers, offset: float, present: Numbers) -> bool:

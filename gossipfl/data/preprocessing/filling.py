@@ -1,11 +1,12 @@
 """Replaces missing readings in the inputs of a model."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray, Mask
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
@@ -123,6 +124,23 @@ def code_table(schema: Schema, known: Iterable[tuple[str, float]]) -> Float32Arr
             table[counts[place], place] = code - rule.offset
             counts[place] += 1
     return table[: counts.max()] if counts.any() else None
+
+
+def missing_among(
+    suspects: Iterable[tuple[str, float]], schema: Schema, scale: Scale
+) -> Iterator[tuple[str, float]]:
+    """Those pairs of an input and a number that a prediction takes for a missing reading."""
+    find = Names(schema.row_columns).find
+    for key, number in suspects:
+        name = find(key)
+        if name is None:
+            continue
+        place = schema.places[schema.row_columns.index(name)][0]
+        row = np.zeros((1, schema.width), np.float32)
+        row[0, place] = number - schema.named_rules[name].offset
+        _remove_codes(row, schema, scale)
+        if np.isnan(row[0, place]):
+            yield name, number
 
 
 def _remove_codes(rows: Float32Array, schema: Schema, scale: Scale) -> None:

@@ -17,7 +17,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.preprocessing.arrays import input_offsets
-from gossipfl.data.preprocessing.filling import fill_step
+from gossipfl.data.preprocessing.filling import code_table, fill_step, missing_among
 from gossipfl.data.transforms.steps import (
     Apply,
     Clip,
@@ -126,9 +126,19 @@ def filling_of(model: UsableModel) -> Fill:
     if _own_names(model) is None:
         fill = fill_step(schema, model.row_scale)
         # A task's function removes the codes itself, and can pass changes in place of readings.
-        return evolve(fill, codes=None) if wrapper_of(model) else fill
+        return evolve(fill, codes=None if wrapper_of(model) else _codes_of(model))
     means = np.zeros(1, np.float32) if model.scale is None else model.scale.mean
     return Fill(1, False, np.resize(means, schema.inputs), np.arange(schema.inputs, dtype=np.int32))
+
+
+def _codes_of(model: UsableModel) -> Float32Array | None:
+    """`Fill.codes`. Predictions know all well-known codes, and exports those that have occurred."""
+    schema = model.manifest.schema
+    scale = model.row_scale
+    if scale is None or not schema.has_readings_as_inputs:
+        return None
+    taught = missing_among(model.known.lesson_codes, schema, scale)
+    return code_table(schema, dict.fromkeys((*model.known.input_codes, *taught)))
 
 
 def input_steps(model: UsableModel) -> Steps:

@@ -62,6 +62,11 @@ class CallSource(Source):
         given = self._given.after(KnownFormat(texts=self.format.known.texts))
         return evolve(given, columns=tuple(self._given.own_names(self.schema).items()))
 
+    @property
+    def known(self) -> KnownFormat:
+        """With the codes that the owner's settings state."""
+        return evolve(self.own_format, known=self.format.known).known_for(self.schema)
+
     def fresh(self) -> list[str]:
         return []
 

@@ -119,6 +119,7 @@ class Joiner:
             return joined
         self._source.taught.note_times(lessons)
         self._source.note_texts(lessons)
+        self._source.note_codes(lessons)
         given = self._source.own_format
         if self._lessons is None or self._lessons.today != given:
             self._lessons = LessonExamples(self._source, given)
