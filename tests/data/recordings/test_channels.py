@@ -80,7 +80,8 @@ def test_a_stated_rate_is_found(text: str, rate_hz: float) -> None:
         ("", lambda i: f"9,{i % 256},x,x", ("column 3 of 4", "column 4 of 4"), 0),
         ("# fs = 2 kHz\n", lambda _: "x x", ("column 1 of 2", "column 2 of 2"), 2000),
         ("%Sample Rate = 250 Hz\nPacket,a,b\n", lambda i: f"{i % 64},x,192", ("a",), 250),
-        ("Model,A\nUnits,V\nSource,B\nTIME,CH1\n", lambda i: f"{i / 1000},x", ("CH1",), 1000),
+        ("Model,A\nUnits,V\nTIME,CH1\n", lambda i: f"{i / 1000},x", ("CH1 [V]",), 1000),
+        ("Model,A\nSource,B\nTIME,CH1\n", lambda i: f"{i / 1000},x", ("CH1",), 1000),
         (
             "timestamp,rel_time,a\n",
             lambda i: f"{1295405261000 + int(i) * 5_000_000},{i / 200},x",

@@ -97,6 +97,9 @@ class StuckInputs(Check):
         self._outputs = schema.outputs
         self._lanes = lanes if schema.windowing.length == 1 and schema.width <= WIDTH_MAX else ()
         self._frozen: list[str] = []
+        # A model knows these gaps, such as an access point that is not heard in the next room.
+        rules = schema.named_rules.items() if self._lanes else ()
+        self._fills = {name: x.fill for name, x in rules if x.marked or x.is_fill_given}
 
     def look(self, rows: Dataset, new: int | None) -> Iterator[Finding]:
         self._frozen = []
@@ -122,6 +125,8 @@ class StuckInputs(Check):
         is_stuck = np.zeros(len(rows), np.bool_)
         newest_start = len(rows)
         for start, end in (*_constant_runs(readings), *_flickering_runs(readings)):
+            if np.median(readings[start:end]) == np.float32(self._fills.get(lane.name, np.nan)):
+                continue
             # The first rows can be older than the sensor.
             if start > 0 and (end < len(rows) or _keeps_moving(rows.targets[start:])):
                 is_stuck[start:end] = True
