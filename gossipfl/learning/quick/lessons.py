@@ -90,28 +90,66 @@ def _find_echoes(keys: Keys) -> Mask:
 def _find_schedules(keys: Keys, moments: Float64Array) -> Mask:
     """bool[n]: the bursts that bring the whole exact schedule again with which the rows begin.
 
-    Fewer of its days are no sign of that, because they can end a habit.
+    Their order does not matter. Fewer of its days are no sign of that: they can end a habit.
     """
     is_repeated = np.zeros(len(keys), np.bool_)
     pauses = np.diff(moments)
-    length = _measure_schedule(keys, pauses)
-    if length < REPEATED_MIN or keys[0] not in keys[1:length]:
-        return is_repeated
-    starts = length + np.flatnonzero(keys[length : len(keys) - length + 1] == keys[0])
-    usual = np.median(pauses[starts[:, None] + np.arange(REPEATED_MIN - 1)], axis=1)
-    begins_burst = (usual <= REPEATED_S) & (pauses[starts - 1] > PAUSE_FACTOR * usual)
-    for start in starts[begins_burst].tolist():
-        is_same = keys[start:] == keys[: len(keys) - start]
-        is_same[1:] &= pauses[start:] <= STALL_S
-        count = int(np.logical_and.accumulate(is_same).sum())
-        cycles = np.flatnonzero(keys[1:length] == keys[0])
-        # A simulation can live through its days quickly, but it pauses before each.
-        is_at_once = PAUSE_FACTOR * np.median(pauses[start + cycles]) < pauses[start - 1]
-        is_repeated[start : start + count] |= count >= length and is_at_once
+    burst = 1 + int(np.append(pauses > REPEATED_S, True).argmax())
+    lengths = {_measure_schedule(keys, burst)}
+    if 2 * len(np.unique(keys[:burst])) <= burst:
+        # A schedule need not come day by day. Cycles in only its first rows are then chance.
+        lengths = {burst, *(each for each in lengths if 4 * each > burst)}
+    for length in lengths:
+        if length >= REPEATED_MIN and keys[0] in keys[1:length]:
+            is_repeated |= _find_replays(keys, pauses, length)
     return is_repeated
 
 
-def _measure_schedule(keys: Keys, pauses: Float64Array) -> int:
+def _find_replays(keys: Keys, pauses: Float64Array, length: int) -> Mask:
+    """bool[n]: the bursts that bring all of the first `length` rows again."""
+    is_repeated = np.zeros(len(keys), np.bool_)
+    is_break = ~begin_known_runs(keys, 1)
+    starts = np.arange(length, len(keys) - length + 1)
+    starts = starts[~is_break[starts]]
+    is_break[1:] |= pauses > STALL_S
+    breaks = np.append(np.flatnonzero(is_break), len(keys))
+    ends = breaks[np.searchsorted(breaks, starts, side="right")]
+    has_room = ends - starts >= length
+    starts = starts[has_room]
+    ends = ends[has_room]
+    usual = np.median(pauses[starts[:, None] + np.arange(REPEATED_MIN - 1)], axis=1)
+    begins_burst = (usual <= REPEATED_S) & (pauses[starts - 1] > PAUSE_FACTOR * usual)
+    cycles = np.flatnonzero(keys[1:length] == keys[0])
+    bursts = zip(starts[begins_burst].tolist(), ends[begins_burst].tolist(), strict=True)
+    # From the newest on, so that lessons shortly before a replay do not pass for its beginning.
+    later = len(keys)
+    for start, end in reversed([*bursts]):
+        # A simulation can live through its days quickly, but it pauses before each.
+        is_at_once = PAUSE_FACTOR * np.median(pauses[start + cycles]) < pauses[start - 1]
+        rows = slice(start, min(end, later))
+        if is_at_once and (is_replayed := _match_schedule(keys, length, keys[rows])).any():
+            is_repeated[rows] = is_replayed
+            later = start
+    return is_repeated
+
+
+def _match_schedule(keys: Keys, length: int, burst: Keys) -> Mask:
+    """bool[m]: the rows of a burst that replay the first `length` rows. None if it lacks some."""
+    schedule, counts = np.unique(keys[:length], return_counts=True)
+    ordered = np.argsort(burst, kind="stable")
+    firsts = np.searchsorted(burst[ordered], schedule)
+    ends = np.searchsorted(burst[ordered], schedule, side="right")
+    if (ends - firsts < counts).any():
+        return np.zeros(len(burst), np.bool_)
+    # In the former order, the rows after the schedule are a replay too.
+    is_replayed = np.logical_and.accumulate(burst == keys[: len(burst)])
+    # The measured length can lack the last cycle.
+    for first, end in zip(firsts, np.minimum(ends, firsts + counts + 1), strict=True):
+        is_replayed[ordered[first:end]] = True
+    return np.asarray(is_replayed)
+
+
+def _measure_schedule(keys: Keys, burst: int) -> int:
     """The rows of the cycles with which these begin, or of their first burst. 0 without cycles."""
     firsts = np.append(np.sort(np.unique(keys, return_index=True)[1]), len(keys))
     # The first cycle has brought all its rows once as many known ones follow.
@@ -120,7 +158,6 @@ def _measure_schedule(keys: Keys, pauses: Float64Array) -> int:
         return 0
     period = int(firsts[ends[0]]) + 1
     departure = int(firsts[ends[0] + 1])
-    burst = 1 + int(np.append(pauses > REPEATED_S, True).argmax())
     length = min(departure - period, burst if burst >= 2 * period else departure)
     return length if length >= 2 * period else 0
 

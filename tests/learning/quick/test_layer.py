@@ -303,3 +303,27 @@ def test_an_exact_schedule_is_taught_again_only_if_all_its_days_come_at_once() -
     assert count_repeated(14, 0.5) == count_repeated(14, 3600) == 70
     assert count_repeated(5, 3600) == 0
     assert count_repeated(14, 0.01) == count_repeated(14, 0.5, 0.5) == 0
+
+
+ORDERS = {
+    "by day": lambda keys: keys,
+    "by hour": np.sort,
+    "reversed": np.flip,
+    "shuffled": lambda keys: np.random.default_rng(0).permutation(keys),
+}
+
+
+@pytest.mark.parametrize("first", ORDERS)
+@pytest.mark.parametrize("again", ORDERS)
+@pytest.mark.parametrize(("days", "is_replay"), [(12, True), (5, False)])
+def test_an_exact_schedule_is_taught_again_in_any_order(first, again, days, is_replay) -> None:
+    day = np.arange(5, dtype=np.uint64)
+    warm = np.tile(np.array([0, 1, 9, 3, 4], np.uint64), 4)
+    keys = np.concatenate(
+        [ORDERS[first](np.tile(day, 12)), warm, ORDERS[again](np.tile(day, days))]
+    )
+    pauses = np.full(len(keys), 0.01)
+    pauses[[60, 70, 80]] = 2
+    is_repeated = find_repeated(keys, pauses.cumsum())
+    assert not is_repeated[:80].any()
+    assert (is_repeated[80:] == is_replay).all()
