@@ -17,6 +17,7 @@ from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import labels_of
+from gossipfl.data.quality.sizes import lanes_of
 from gossipfl.data.quality.spellings import (
     Pair,
     Thing,
@@ -33,7 +34,7 @@ from gossipfl.fleet.questions import Question, ask_unit
 from gossipfl.jobs.context import Columns
 from gossipfl.node.additions.evidence import Evidence
 from gossipfl.node.additions.labels import Labels, ask_labels
-from gossipfl.node.additions.resemblance import are_apart
+from gossipfl.node.additions.resemblance import are_apart, possible_shares
 from gossipfl.node.additions.trial import Trial
 from gossipfl.tasks.registry import task_of
 
@@ -224,8 +225,25 @@ class Asker:
             apart |= {
                 (label, x) for x, earlier in ended.items() if are_apart(inputs, earlier, rows)
             }
-        own_labels = evolve(own_labels, apart=apart)
+        # Readings in another unit are unlike all others, whatever their classes.
+        possible = {} if trial.units else self._possible_shares(column)
+        own_labels = evolve(own_labels, apart=apart, possible=possible)
         yield from ask_labels(schema, own_labels, trial.leanings(), is_novel=self._is_novel())
+
+    def _possible_shares(self, target: Column) -> dict[str, float]:
+        labels, places = labels_of(target)
+        if len(labels) > 2 * CATEGORIES_MAX:
+            return {}
+        inputs = {}
+        for lane in lanes_of(self._schema, self._evidence.manifest.groups):
+            column = self._table.find(self._names.get(lane.name, ""))
+            # The statistics are in the cluster's unit, and of the increases of totals.
+            if column is not None and column.kind == "numbers":
+                has_same_unit = name_and_unit(column)[1] in ("", lane.unit)
+                if has_same_unit and lane.name not in self._schema.increases:
+                    inputs[lane] = column
+        rows = {label: np.flatnonzero(places == place) for place, label in enumerate(labels)}
+        return possible_shares(inputs, rows, self._evidence.others)
 
     def _is_novel(self) -> bool:
         """Whether the readings are unlike those of all other devices."""

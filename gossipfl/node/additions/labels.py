@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 import numpy as np
-from attrs import frozen
+from attrs import Factory, frozen
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.listing import first_names
@@ -21,6 +21,10 @@ from gossipfl.fleet.questions import Question
 MEANS: Final = 0.6
 # The rows of a single label are familiar if a class is this many times as probable as the next.
 FAMILIAR: Final = 5.0
+# A label is foreign if other devices can have less than this part of the share of rows that it
+# would have as a class. It is common if it can be this share of a device's rows.
+FOREIGN: Final = 0.5
+COMMON: Final = 0.4
 NAMED_MAX: Final = 6
 
 
@@ -30,6 +34,7 @@ class Labels:
 
     ever: the classes that it has.  since: those that it has had since its first unknown label.
     apart: the pairs of a label and one of its classes whose rows are clearly unlike each other.
+    possible: see `possible_shares`. It also has the labels that are classes.
     """
 
     unknown: Counter[str]
@@ -37,6 +42,7 @@ class Labels:
     since: Collection[str]
     meant: Mapping[str, str]
     apart: Collection[tuple[str, str]] = ()
+    possible: Mapping[str, float] = Factory(dict)
 
     @property
     def open(self) -> list[str]:
@@ -58,6 +64,21 @@ class Labels:
         continued = [x for x in self.ever if any((label, x) not in self.apart for label in labels)]
         return 2 * len(continued) > len(self.ever)
 
+    def find_foreign(self, classes: int) -> set[str]:
+        """The open labels whose rows are clearly unlike those of all other devices."""
+        # Even among two classes, one often has only a third of the rows.
+        least = FOREIGN / max(classes, 3)
+        if any(
+            share < least for label, share in self.possible.items() if label not in self.unknown
+        ):
+            return set()  # the machine's rows of known classes differ too
+        usual_rows = self.unknown.total() / len(self.unknown)
+        return {
+            label
+            for label in self.open
+            if self.possible.get(label, 1.0) < least * min(self.unknown[label] / usual_rows, 1.0)
+        }
+
 
 def ask_labels(
     schema: Schema, own: Labels, leanings: Mapping[str, Float64Array], *, is_novel: bool
@@ -73,13 +94,16 @@ def ask_labels(
         second, first = np.sort(leanings[labels[0]])[-2:]
         is_novel |= bool(first < FAMILIAR * second)
     has_other_form = _are_numbers(labels) != _are_numbers(schema.classes)
-    # A device is expected to share a class, unless it has met one new state only.
-    shares_none = not own.ever and (len(labels) > 1 or not is_novel)
+    foreign = own.find_foreign(len(schema.classes))
+    has_common = any(own.possible.get(label, 1.0) >= COMMON for label in labels)
+    is_familiar = has_common or 2 * len(foreign) < len(labels)
+    # A device is expected to share a class, unless its readings show new states.
+    shares_none = not own.ever and (is_familiar if len(labels) > 1 else not is_novel)
     is_expected = not own.meant and (has_other_form or shares_none or own.have_replaced_classes)
     usual = np.mean([*leanings.values()], axis=0) if len(leanings) > 1 else 0.0
 
     def cost(label: str, name: str) -> float:
-        is_apart = (label, name) in own.apart
+        is_apart = (label, name) in own.apart if name in own.ever else label in foreign
         is_lacking = name not in own.since and (has_other_form or not is_apart)
         if _are_equal_words(label, name) or (is_lacking and _are_alike(label, name)):
             return -3.0
