@@ -68,6 +68,7 @@ async def test_a_history_in_another_order_adds_no_confidence(
     async with node_with("told") as (_, node):
         await learn(node, history, seed)
         held = None if has_classes else await share_held(node, fresh)
+        shown = node.status()["accuracy"]
         for _ in range(3):
             await learn(node, history[rng.permutation(100)], seed)
         status = node.status()
@@ -75,6 +76,7 @@ async def test_a_history_in_another_order_adds_no_confidence(
             replies = await call(node, "predict", fresh.questions())
             right = np.mean([reply["class"] for reply in replies] == fresh.targets)
             assert np.mean([reply["probability"] for reply in replies]) < right + 0.15
+            assert status["accuracy"] <= max(shown, right) + 0.2
         else:
             assert await share_held(node, fresh) > held - 0.1
         assert status["validation_rows"] <= 100  # the shown quality counts each row once
