@@ -1,7 +1,8 @@
 """Refits the outputs of a table's small classes, such as a fault with 1 % of the rows.
 
 Gradient steps and least squares learn such a class last, and wrong answers hardly show the loss.
-So each gets a logistic regression against the large classes (Begg and Gray 1984). That line
+So each gets a logistic regression for its lead over the large classes (Begg and Gray 1984). The
+other small ones count against it too, or two faults on one side would be confused. That line
 competes with the given models, whose leads for the class are recalibrated (Platt scaling). The
 result is their mean, weighted by their log losses.
 """
@@ -158,7 +159,7 @@ def refit_small(
 
 @attrs.frozen(eq=False, kw_only=True)
 class _Cases:
-    """One small class against the large ones.
+    """One small class against all others.
 
     is_case: bool[n].  weights: f64[n], the number of the device's rows for which each stands.
     rivals: f64[outputs], the shares of the large classes for which the cases are taken. A lead is
@@ -221,7 +222,7 @@ class _Judge:
         return _Cases(
             code=code,
             is_case=is_case,
-            weights=self._weights * (is_case | self._is_large[classes]),
+            weights=self._weights,
             rivals=rivals,
             base=self._base(outputs, rivals),
         )

@@ -210,3 +210,14 @@ async def test_answers_keep_three_quarters_of_what_only_one_device_has_taught(
         await trio.sleep(400)
         assert taught > 0.7
         assert right_share() >= 0.75 * taught
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_two_rare_faults_on_one_side_are_told_apart(tmp_path, seed):
+    rng = np.random.default_rng(seed)
+    centres = {"ok": (8, 2), "idle": (0.5, 1), "clogged": (3, 5), "dry": (0.5, 7)}
+    states = rng.permutation(np.repeat([*centres], [1400, 600, 20, 20]))
+    readings = rng.normal([centres[state] for state in states], 0.15)
+    (model, _) = own_models(tmp_path, [(readings, states)] * 2, seed)
+    for fault in "clogged", "dry":
+        assert np.mean(model.predict(rng.normal(centres[fault], 0.15, (50, 2))) == fault) > 0.9
