@@ -86,7 +86,7 @@ async def test_the_profile_can_be_over_a_column_that_only_this_device_has(
 async def test_a_heating_that_rests_shows_neither_a_gain_nor_a_grown_error(
     autojump_clock, tmp_path, rng, monkeypatch, restarts
 ):
-    """With the cluster and alone, the node answers 0 where its line goes on below."""
+    """Some labels pile up at 0. With the cluster and alone, the node answers no less than that."""
 
     def lines(count: int, coldest: float, warmest: float) -> str:
         outdoor = rng.uniform(coldest, warmest, count)
@@ -95,7 +95,7 @@ async def test_a_heating_that_rests_shows_neither_a_gain_nor_a_grown_error(
 
     monkeypatch.setenv("HOME", str(tmp_path))
     for name in "ab":
-        (tmp_path / f"{name}.csv").write_text("outdoor,power\n" + lines(300, -10, 14))
+        (tmp_path / f"{name}.csv").write_text("outdoor,power\n" + lines(300, -10, 16))
     cluster = Drafted(tmp_path, monkeypatch)
     cluster.found_by("a", data=str(tmp_path / "a.csv"), target="power")
     device = cluster.admit("b", data=str(tmp_path / "b.csv"))
