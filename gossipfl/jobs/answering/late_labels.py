@@ -34,6 +34,7 @@ WIDENING_MAX: Final = 4.0
 # After this many labels that came in time, each further one leaves this share of that logarithm.
 IN_TIME_ROWS: Final = 200
 DECAY: Final = 0.99
+# The most former models that stay in memory.
 MODELS_MAX: Final = 8
 
 # Makes the model of an earlier moment. Most of them are never needed.

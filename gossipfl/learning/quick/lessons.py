@@ -88,9 +88,9 @@ def _find_echoes(keys: Keys) -> Mask:
 
 
 def _find_schedules(keys: Keys, moments: Float64Array) -> Mask:
-    """bool[n]: the bursts that bring the whole exact schedule again with which the rows begin.
+    """bool[n]: the bursts that repeat, in any order, the exact schedule of the first rows.
 
-    Their order does not matter. Fewer of its days are no sign of that: they can end a habit.
+    A burst with only some of its days is no replay, because such days can end a habit.
     """
     is_repeated = np.zeros(len(keys), np.bool_)
     pauses = np.diff(moments)
@@ -134,7 +134,10 @@ def _find_replays(keys: Keys, pauses: Float64Array, length: int) -> Mask:
 
 
 def _match_schedule(keys: Keys, length: int, burst: Keys) -> Mask:
-    """bool[m]: the rows of a burst that replay the first `length` rows. None if it lacks some."""
+    """bool[m]: the rows of a burst that replay the first `length` rows.
+
+    No row counts if the burst lacks any of them.
+    """
     schedule, counts = np.unique(keys[:length], return_counts=True)
     ordered = np.argsort(burst, kind="stable")
     firsts = np.searchsorted(burst[ordered], schedule)
