@@ -23,7 +23,7 @@ from gossipfl.lab.studies.engine import InProcess
 from gossipfl.lab.studies.live import run_shown
 from gossipfl.lab.studies.outputs import PLOT_SUFFIXES, Outputs
 from gossipfl.lab.studies.processes import local_engine
-from gossipfl.lab.studies.study import Case, Study
+from gossipfl.lab.studies.study import Case, Study, distinct_cases
 from gossipfl.lab.studies.tables import compare as as_text
 
 if TYPE_CHECKING:
@@ -111,7 +111,8 @@ def compare(
         raise ConfigError("a comparison needs at least one value of each option, and one seed")
     is_alone = workers == 1 or UNFORKABLE & sys.modules.keys()
     engine = nullcontext(InProcess()) if is_alone else local_engine()
-    return Comparison(run_shown(cases, engine, workers, None if resume is None else Path(resume)))
+    folder = None if resume is None else Path(resume)
+    return Comparison(run_shown(distinct_cases(cases), engine, workers, folder))
 
 
 def _axis(values: Iterable[Any]) -> Axis:

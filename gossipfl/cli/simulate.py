@@ -150,7 +150,7 @@ def command(  # noqa: PLR0913
     from gossipfl.lab.studies.outputs import Outputs, as_json
     from gossipfl.lab.studies.processes import local_engine
     from gossipfl.lab.studies.ray_cluster import RayCluster
-    from gossipfl.lab.studies.study import Case, Study
+    from gossipfl.lab.studies.study import Case, Study, distinct_cases
     from gossipfl.lab.studies.tables import compare, summary
     from gossipfl.tasks.registry import task_of
 
@@ -161,10 +161,12 @@ def command(  # noqa: PLR0913
     if nodes is None and rows.data is not None and has_devices:
         partition = partition or "by-group"
     flags |= {"data": rows.data, "test": rows.test, "group": group, "partition": partition}
-    cases = [
+    cases = distinct_cases(
         Case(*make_run(read_options(SimulationSpec, flags | values), nodes), labels)
         for labels, values in variants(dict(map(_axis, sweep)), seed or 0, seeds)
-    ]
+    )
+    for name in sorted(frozenset.intersection(*(case.unused for case in cases))):
+        click.echo(f"note: {flag_of(name)} affects none of these runs", err=True)
     if output and (len(cases) > 1 or ray or resume):
         raise ConfigError(
             "--output saves the model of one run on this machine: "

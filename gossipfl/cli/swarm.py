@@ -20,7 +20,7 @@ from gossipfl.common.paths import expand
 from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.common.toml import setting
 from gossipfl.errors import OptionError
-from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, TOPOLOGY, PartitionSpec
+from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, TOPOLOGY, PartitionSpec, share_or_file
 from gossipfl.protocol.wire.groups import SIZE_MAX, SIZE_MIN
 from gossipfl.runtime.outfile import check_place, write_whole
 from gossipfl.tasks.conflicts import check, features_of
@@ -43,7 +43,7 @@ SECTIONS: Final = {
         *("interval_s", "with_seed", "rule"),
     ),
     "Results": ("page", "baseline", "plot", "json", "report", "keep"),
-    "Network and faults": ("network", "faults"),
+    "Network and faults": ("churn", "network", "faults"),
     "Secure aggregation": ("secure_aggregation", "group_size"),
     **START_SECTION,
     **APP_SECTION,
@@ -86,6 +86,13 @@ class SwarmOptions:
         "Network between the nodes: loopback, or a network namespace per node with a switch "
         "between them (Linux, root).",
     )
+    churn: float | Path = setting(
+        0.0,
+        "Share of the time for which each node is offline, for ten rounds on average. Or a CSV "
+        "file with the online times: node (from 0), from_s, to_s.",
+        metavar="SHARE|FILE",
+        parse=share_or_file,
+    )
     faults: Path | None = setting(None, "TOML file with faults and their times, as shown above.")
     json: Path | None = setting(
         None, "File for the result and the learning curve as JSON; - prints them."
@@ -99,8 +106,8 @@ class SwarmOptions:
     )
     baseline: str | None = setting(
         None,
-        "Algorithms to simulate afterwards with the same parts of --data, and without faults: "
-        "gossip, fedavg, alone, central, or others of `gossipfl simulate`.",
+        "Algorithms to simulate afterwards with the same parts of --data, the same churn and "
+        "no faults: gossip, fedavg, alone, central, or others of `gossipfl simulate`.",
         metavar="NAME,...",
     )
     plot: Path | None = setting(
@@ -166,6 +173,7 @@ def command(
     from gossipfl.cluster.groups import divide
     from gossipfl.data.readers.edge_file import read_topology
     from gossipfl.lab.studies.outputs import check_plot
+    from gossipfl.lab.swarm.absences import plan_churn
     from gossipfl.lab.swarm.comparison import Baselines
     from gossipfl.lab.swarm.namespaces import Namespaces
     from gossipfl.lab.swarm.network import Network
@@ -184,6 +192,7 @@ def command(
     graph = read_topology(options.topology, spec.seed) if options.topology else None
     script = read_script(options.faults) if options.faults else QUIET
     script.check(nodes)
+    plan = plan_churn(options.churn, nodes, options.interval_s, spec.seed)
     for place in (options.json, options.report):
         check_place(None if place == PRINTED else place)
     check_plot(options.plot)
@@ -201,7 +210,7 @@ def command(
         baselines = None
         if options.baseline:
             shape = options.topology or f"random:{min(options.view, nodes - 1)}"
-            baselines = Baselines.of(work, options.baseline, shape, size, spec.seed)
+            baselines = Baselines.of(work, options.baseline, shape, size, plan)
         for text in filter(None, (work.table, *(f"note: {each}" for each in app.notes()))):
             click.echo(text, err=True)
         click.echo(f"Model: {work.manifest.summary()}\nStarting the nodes.", err=True)
@@ -234,6 +243,7 @@ def command(
             script,
             work.server,
             page,
+            plan,
         )
         study = baselines.run(result) if baselines else None
         _write(result, work, study, options)
@@ -277,7 +287,7 @@ def _write(result: "Result", work: "Work", study: "Study | None", options: Swarm
         drawn = beside(history_by_rounds(result), study) if result.history else runs
         lines = {name: [run] for name, run in drawn.items()}
         origin = study.origin if study else describe_origin(())
-        write_whole(options.plot, lambda path: plot.write_histories(lines, origin, path))
+        write_whole(options.plot, lambda path: plot.save(plot.draw_histories(lines), origin, path))
     if options.json == PRINTED:
         click.echo(as_json(result, study))
         return

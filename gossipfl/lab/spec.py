@@ -45,7 +45,7 @@ def _data(given: Any) -> "Path | Arrays":
     return find_file(given) if isinstance(given, str) else given
 
 
-def _share_or_file(given: Any) -> float | Path:
+def share_or_file(given: Any) -> float | Path:
     """A number is a share, any other text the name of a file."""
     try:
         share = float(str(given))
@@ -160,7 +160,7 @@ class SimulationSpec(Scenario):
         "Share of the time for which each node is offline, or a CSV file with the online times: "
         "node (from 0), from_s, to_s.",
         metavar="SHARE|FILE",
-        parse=_share_or_file,
+        parse=share_or_file,
     )
     away_s: float = setting(
         10.0, "Mean virtual seconds for which a node is offline, if --churn is a share.", POSITIVE

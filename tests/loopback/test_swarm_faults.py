@@ -1,6 +1,8 @@
 """Fault scripts on real processes: the faults happen, and the record of the run lists them."""
 
 import json
+import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -98,6 +100,21 @@ async def test_a_fault_script_is_executed_and_reported(directory: Path) -> None:
     sent = [[look.sent_bytes for look in point.nodes] for point in result.curve]
     assert sum(sent[-1]) == result.curve[-1].sent_bytes > 0
     assert all(member.process and member.process.poll() is not None for member in swarm.members)
+
+
+@pytest.mark.long
+def test_churn_takes_a_process_offline_and_the_baselines_have_it_too(directory: Path) -> None:
+    (directory / "edges.csv").write_text("0,1\n1,2\n0,2\n")
+    (directory / "online.csv").write_text("node,from_s,to_s\n2,5000,5001\n")
+    flags = "3 --data watch --linear --rounds 60 --interval-s 0.1 --topology edges:edges.csv"
+    flags += " --churn online.csv --baseline fedavg --json -"
+    command = [sys.executable, "-m", "gossipfl", "swarm", *flags.split()]
+    done = subprocess.run(command, cwd=directory, capture_output=True, check=True, text=True)
+    found = json.loads(done.stdout)
+    absent = {point["nodes"][2]["rounds"] for point in found["curve"]}
+    assert absent == {found["rounds"][2]}
+    assert min(found["rounds"][:2]) >= 30
+    assert found["baselines"]["fedavg"]["rounds"][2] == 0
 
 
 def test_link_faults_are_refused_on_loopback(directory: Path) -> None:

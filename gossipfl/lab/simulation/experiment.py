@@ -42,6 +42,7 @@ from gossipfl.lab.simulation.rehearsal import begin_rehearsal
 from gossipfl.lab.simulation.run import ObjectRun, Run
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat, make_threat
+from gossipfl.lab.simulation.unused import unused_options
 from gossipfl.lab.simulation.views import Views
 from gossipfl.lab.simulation.world import Algorithm, Member, World
 from gossipfl.learning.models.personalisation import Personalisation
@@ -110,6 +111,11 @@ class Experiment(Scenario):
     def groups(self) -> list[range]:
         """The nodes of each group, with secure aggregation. Raises ConfigError."""
         return divide(self.nodes, self.group_size) if self.manifest.has_groups else []
+
+    @property
+    def has_absences(self) -> bool:
+        """Whether churn or faults can separate a node from the others."""
+        return bool(self.faults.events) or (self.churn is not None and self.churn.happens)
 
     @property
     def rehearses(self) -> bool:
@@ -268,13 +274,13 @@ def follow(
             if watch is not None:
                 watch(curve[-1], run.candidates)
         finish(run.candidates)
-        trials = {trial.key: _try(trial, manifest, judge.ranked(run.candidates))} if trial else {}
+        trials = {trial.key: _try(trial, manifest, judge.ranked(run.scored))} if trial else {}
         if isinstance(judge, OwnScores):
-            trials["actions"] = judge.review(run.candidates)
+            trials["actions"] = judge.review(run.scored)
     yield Result(
         experiment=experiment,
         curve=tuple(curve),
-        scores=tuple(judge.test_scores(run.candidates)),
+        scores=tuple(judge.test_scores(run.scored)),
         rounds=tuple(run.rounds),
         trials=trials,
         **asdict(run.totals(), recurse=False),
@@ -310,6 +316,7 @@ def start_objects(experiment: Experiment, rows: Rows) -> Run:
         algorithm,
         agreement_bytes,
         are_alike=not (experiment.own_validation or experiment.manifest.is_personal),
+        has_absences=experiment.has_absences,
     )
 
 
@@ -451,7 +458,12 @@ def _make_topology(experiment: Experiment) -> Topology:
 
 
 def _adjacency(experiment: Experiment) -> Adjacency:
-    """The neighbours of each node in the first epoch."""
+    """The neighbours of each node in the first epoch.
+
+    In an algorithm without a graph, nodes agree on input statistics over the default topology.
+    """
+    if "topology" in unused_options(experiment.algorithm):
+        experiment = evolve(experiment, topology=TOPOLOGY)
     topology = _make_topology(experiment)
     return topology.adjacency(members_for(topology, experiment.nodes), 0)
 
@@ -465,7 +477,7 @@ def _intervals_s(experiment: Experiment) -> list[float]:
 
 def _look(run: Run, judge: Measurement, nodes: int) -> Point:
     """Evaluate all models now."""
-    candidates = run.candidates
+    candidates = run.scored
     rounds = run.rounds
     average, current = judge.looks(candidates)
     return Point(

@@ -94,6 +94,11 @@ class Vectors:
     anchored: Float32Array
     average: Float32Array
 
+    @classmethod
+    def copy_of(cls, replica: Replica) -> "Vectors":
+        vectors = replica.parameters, replica.control, replica.anchored, replica.average
+        return cls(*(vector.copy() for vector in vectors))
+
 
 @frozen(eq=False)
 class Candidate:

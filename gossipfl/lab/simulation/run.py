@@ -5,7 +5,8 @@ from typing import Protocol
 
 from attrs import frozen
 
-from gossipfl.lab.simulation.measurement import Candidate
+from gossipfl.lab.simulation.baselines.fedavg import FedAvg
+from gossipfl.lab.simulation.measurement import Candidate, Vectors
 from gossipfl.lab.simulation.world import Algorithm, World
 from gossipfl.protocol.gossip.replica import Replica
 
@@ -41,13 +42,18 @@ class Run(Protocol):
 
     @property
     def rounds(self) -> Sequence[int]:
-        """Of each honest node, or of the server if only that has a model."""
+        """Of each honest node, or of a server whose model all nodes always have."""
 
     @property
     def all_bytes(self) -> int: ...
 
     @property
-    def candidates(self) -> Sequence[Candidate]: ...
+    def candidates(self) -> Sequence[Candidate]:
+        """The models of the honest nodes, or that of their server."""
+
+    @property
+    def scored(self) -> Sequence[Candidate]:
+        """The same, except that an offline node has the last model that its server sent it."""
 
     def totals(self) -> Totals: ...
 
@@ -59,15 +65,27 @@ class ObjectRun:
     """Any algorithm, with an object for each node, link and message.  See `Run`."""
 
     def __init__(
-        self, world: World, algorithm: Algorithm, agreement_bytes: int = 0, *, are_alike: bool
+        self,
+        world: World,
+        algorithm: Algorithm,
+        agreement_bytes: int = 0,
+        *,
+        are_alike: bool,
+        has_absences: bool = False,
     ) -> None:
-        """are_alike: whether nodes that share a model also predict alike."""
+        """are_alike: whether nodes that share a model also predict alike.
+
+        has_absences: whether churn or faults can separate a node from the others.
+        """
         world.network.owed_bytes[:-1] = [agreement_bytes] * len(world.members)
         algorithm.start(world)
         self._world = world
         self._algorithm = algorithm
         self._agreement_bytes = agreement_bytes
         self._are_alike = are_alike
+        self._sent_models: Sequence[Vectors] | None = None
+        if has_absences and isinstance(algorithm, FedAvg):
+            self._sent_models = algorithm.sent_models
 
     def advance(self, time_s: float) -> None:
         self._world.engine.run_until(time_s)
@@ -78,6 +96,8 @@ class ObjectRun:
 
     @property
     def rounds(self) -> Sequence[int]:
+        if self._sent_models is not None:
+            return [self._world.members[node].replica.rounds for node in self._world.honest]
         return [replica.rounds for replica in self._replicas()]
 
     @property
@@ -113,6 +133,13 @@ class ObjectRun:
             return list(map(Candidate, replicas, members))
         chosen = members[:1] if self._are_alike else members
         return [Candidate(replicas[0], member) for member in chosen]
+
+    @property
+    def scored(self) -> Sequence[Candidate]:
+        models = self._sent_models
+        if models is None:
+            return self.candidates
+        return [Candidate(models[node], self._world.members[node]) for node in self._world.honest]
 
     def _replicas(self) -> Sequence[Replica]:
         """The models of the honest nodes."""

@@ -36,6 +36,7 @@ class Views:
         self._epoch = self._look = -1
         self._live: Sequence[int] = range(self._nodes)
         self._is_settled = False
+        self._round_s: float | None = None
         self._links: Adjacency = ()
         self._listeners: Adjacency = ()
         self._rows: Rows = ()
@@ -59,8 +60,12 @@ class Views:
         row = self._rows[node]
         return {**row, node: 1 - sum(row.values())}
 
+    def begin_round(self) -> None:
+        """Keep the present graph until the next call, so that a round mixes as it has sent."""
+        self._round_s = self._engine.now_s
+
     def _refresh(self) -> None:
-        now_s = self._engine.now_s
+        now_s = self._engine.now_s if self._round_s is None else self._round_s
         epoch = int(now_s / self._renew_s) if self._renew_s else 0
         look = int(now_s / self._repair_s) if self._repair_s else 0
         if (epoch, look) == (self._epoch, self._look):

@@ -1,10 +1,11 @@
 """Results of simulations as a Parquet table, with one row per evaluation.
 
-Columns: run (number), label, seed, one `setting_...` per swept flag, round (the same in all runs,
-to group by), then the measurements: time_s, rounds and sent_bytes (means per node), average_... and
-current_... (mean and worst node on validation and test rows), own_... (null if nodes have no
-validation rows) and spread. The file's metadata contains all settings of all runs, as JSON under
-the key "gossipfl", and what others need to repeat them under "origin".
+Columns: run (number), label, seed, one `setting_...` per swept flag (null if it does not affect the
+run), round (the same in all runs, to group by), then the measurements: time_s, rounds and
+sent_bytes (means per node), average_... and current_... (mean and worst node on validation and test
+rows), own_... (null if nodes have no validation rows) and spread. The file's metadata contains all
+settings of all runs, as JSON under the key "gossipfl", and what others need to repeat them under
+"origin".
 """
 
 import json
@@ -48,7 +49,9 @@ def rows(study: Study) -> Iterator[dict[str, Any]]:
 
 def _with_one_type(values: Sequence[Any]) -> Sequence[Any]:
     """The values with one type, as a column needs: values of different types become texts."""
-    return values if len(set(map(type, values))) == 1 else [str(value) for value in values]
+    if len({type(value) for value in values if value is not None}) <= 1:
+        return values
+    return [None if value is None else str(value) for value in values]
 
 
 def _seen(point: Point) -> dict[str, float | None]:

@@ -3,20 +3,31 @@
 import json
 import math
 import statistics
+import textwrap
 from collections.abc import Callable, Mapping, Sequence
-from itertools import cycle
 from pathlib import Path
 from typing import Any, Final
 
+import numpy as np
 from attrs import frozen
 
 from gossipfl.lab.studies.extras import load_extra
 from gossipfl.lab.studies.history import Histories, History, Quantity, Values
-from gossipfl.lab.studies.study import Study
+from gossipfl.lab.studies.looks import Look, choose_looks
+from gossipfl.lab.studies.study import Case, Study
 
-COLOURS: Final = ("#4477aa", "#ee6677", "#228833", "#ccbb44", "#66ccee", "#aa3377", "#777777")
 WIDTH_IN = 11.0
 HEIGHT_IN = 3.2
+DOTS_PER_INCH: Final = 200
+# Letters that fit across the figure, beside a chart, and in the place of a line in the legend.
+LEGEND_LETTERS: Final = 120
+TITLE_LETTERS: Final = 36
+HANDLE_LETTERS: Final = 11
+NAMED_NODES_MAX: Final = 6
+# The places on a level line at which its markers can stand.
+LEVEL_POINTS: Final = 50
+# Texts stay texts. Many publishers refuse the Type 3 fonts that a PDF would have otherwise.
+SAVING: Final = {"svg.hashsalt": "gossipfl", "svg.fonttype": "none", "pdf.fonttype": 42}
 # Where each format says how the results can be repeated, and fields that would differ each time.
 ORIGIN: Final = {".svg": "Description", ".png": "Description", ".pdf": "Subject"}
 UNDATED: Final = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
@@ -50,16 +61,15 @@ def write(study: Study, path: Path) -> None:
 
     Raises OSError.
     """
-    write_histories(study.histories, study.origin, path)
+    save(draw(study), study.origin, path)
 
 
-def write_histories(settings: Histories, origin: Mapping[str, Any], path: Path) -> None:
+def save(figure: Any, origin: Mapping[str, Any], path: Path) -> None:
     """See `write`.  origin: how the results can be repeated."""
-    matplotlib = load_extra("matplotlib", "plot")
-    with matplotlib.rc_context({"svg.hashsalt": "gossipfl", "svg.fonttype": "none"}):
+    with load_extra("matplotlib", "plot").rc_context(SAVING):
         kind = path.suffix.lower()
         metadata = {ORIGIN[kind]: json.dumps(origin), **UNDATED.get(kind, {})}
-        draw_histories(settings).savefig(path, dpi=120, metadata=metadata)
+        figure.savefig(path, dpi=DOTS_PER_INCH, metadata=metadata)
 
 
 def draw(study: Study) -> Any:
@@ -68,79 +78,133 @@ def draw(study: Study) -> Any:
     With several random seeds, the line is their mean, and a band its 95 % confidence interval. Two
     seeds are thin lines, because their interval would be several times as wide as the plot.
     """
-    return draw_histories(study.histories)
+    return draw_histories(study.histories, {case.setting: _family(case) for case in study.cases})
 
 
-def draw_histories(settings: Histories) -> Any:
-    """See `draw`. Each quantity with a title gets a row of charts."""
-    quantities = (each for runs in settings.values() for each in runs[0].quantities)
+def _family(case: Case) -> tuple[str, str]:
+    """The algorithm, or else the first varied option, and the other changes."""
+    changes = [f"{key} {value}" for key, value in case.used.items()]
+    if case.name or not changes:
+        return case.name, ""
+    family = changes.pop([*case.used].index("baseline") if "baseline" in case.used else 0)
+    return family, ", ".join(changes)
+
+
+def draw_histories(
+    settings: Histories, families: Mapping[str, tuple[str, str]] | None = None
+) -> Any:
+    """See `draw`. Each quantity with a title gets a row of charts.
+
+    families: of the settings, see `choose_looks`. By default, each is a family of its own.
+    """
+    quantities = [each for runs in settings.values() for each in runs[0].quantities]
     titles = list(dict.fromkeys(each.title for each in quantities if each.title))
+    names = [*settings, *(name for each in quantities for name in _named_nodes(each))]
+    looks = choose_looks({name: (name, "") for name in names} | dict(families or {}))
     size = (WIDTH_IN, HEIGHT_IN * len(titles))
     figure = load_extra("matplotlib.figure", "plot").Figure(figsize=size, layout="constrained")
     grid = figure.subplots(len(titles), len(ACROSS), squeeze=False, sharex="col")
     for row, title in zip(grid, titles, strict=True):
         for axes, across in zip(row, ACROSS, strict=True):
-            _fill(axes, settings, across, title)
+            _fill(axes, settings, looks, across, title)
     for axes, across in zip(grid[-1], ACROSS, strict=True):
         axes.set_xlabel(across.title)
+        _place_ticks(axes)
     if any(settings):
         rows = (zip(*row[-1].get_legend_handles_labels(), strict=True) for row in grid)
-        lines = {label: line for row in rows for line, label in row}
-        figure.legend(lines.values(), lines.keys(), loc="outside right upper")
-    if grid[0][0].get_xscale() == "log":
-        _label_logarithmic(grid[0][0])
+        _add_legend(figure, {label: line for row in rows for line, label in row})
     return figure
 
 
-def _label_logarithmic(axes: Any) -> None:
-    """Plain numbers. Within a decade or two, matplotlib's own labels overlap."""
+def _add_legend(figure: Any, lines: Mapping[str, Any]) -> None:
+    """The figure grows by its legend, so that the charts keep their size."""
+    labels = [textwrap.fill(label, LEGEND_LETTERS) for label in lines]
+    longest = max(len(line) for label in labels for line in label.splitlines())
+    columns = max(1, LEGEND_LETTERS // (longest + HANDLE_LETTERS))
+    legend = figure.legend(
+        lines.values(),
+        labels,
+        loc="outside lower center",
+        ncols=columns,
+        handlelength=4,
+        frameon=False,
+    )
+    for text in legend.get_texts():
+        text.set_parse_math(False)
+    height_in = legend.get_window_extent().height / figure.dpi
+    figure.set_figheight(figure.get_figheight() + height_in)
+
+
+def _place_ticks(axes: Any) -> None:
+    """Few and plain numbers. Within a decade or two, matplotlib's own labels overlap."""
     ticker = load_extra("matplotlib.ticker", "plot")
     low, high = axes.get_xlim()
-    decades = math.log10(high / low)
-    steps = (1, 2, 5) if decades < 2.5 else (1,)
-    ticks = ticker.MaxNLocator(5) if decades < 0.8 else ticker.LogLocator(subs=steps)
+    decades = math.log10(high / low) if axes.get_xscale() == "log" else 0
+    if decades < 0.8:
+        ticks = ticker.MaxNLocator(6, steps=(1, 2, 5, 10))
+    elif decades < 2:
+        ticks = ticker.LogLocator(subs=(1, 2, 5))
+    else:
+        ticks = ticker.LogLocator(subs=(1, 3) if decades < 3 else (1,), numticks=7)
     axes.xaxis.set_major_locator(ticks)
     axes.xaxis.set_major_formatter(ticker.StrMethodFormatter("{x:g}"))
     axes.xaxis.set_minor_formatter(ticker.NullFormatter())
 
 
-def _fill(axes: Any, settings: Histories, across: Axis, title: str) -> None:
+def _fill(
+    axes: Any, settings: Histories, looks: Mapping[str, Look], across: Axis, title: str
+) -> None:
     if across.logarithmic and any(across.of(runs[0])[-1] for runs in settings.values()):
         axes.set_xscale("log", nonpositive="mask")
-    for colour, (setting, runs) in zip(cycle(COLOURS), settings.items()):
+    for setting, runs in settings.items():
         found = [each for run in runs for each in run.quantities if each.title == title]
         places = [across.of(run) for run in runs]
         if found and across.logarithmic and not any(map(any, places)):
-            # A run that sends nothing has no place on this axis, so its final score is a level.
-            axes.axhline(_mean([x.values for x in found])[-1], color=colour, linestyle="--")
+            _draw_level(axes, _mean([each.values for each in found])[-1], looks[setting])
         elif found:
-            _draw_setting(axes, places, found, colour, setting)
+            _draw_setting(axes, places, found, looks, setting)
     # The title can be an app's text, in which $ does not begin a formula.
-    axes.set_ylabel(title, parse_math=False)
+    axes.set_ylabel(textwrap.fill(title, TITLE_LETTERS), parse_math=False)
     axes.grid(visible=True, linewidth=0.4)
 
 
+def _draw_level(axes: Any, score: float, look: Look) -> None:
+    """A run that sends nothing has no place on the axis of bytes, so its final score is a level."""
+    line = axes.axhline(score, **look.marked(LEVEL_POINTS))
+    line.set_data(np.linspace(0, 1, LEVEL_POINTS), [score])
+
+
+def _named_nodes(quantity: Quantity) -> Sequence[str]:
+    """The nodes that get a line of their own in the legend."""
+    return quantity.names if len(quantity.names) <= NAMED_NODES_MAX else ()
+
+
 def _draw_setting(
-    axes: Any, places: Sequence[Values], runs: Sequence[Quantity], colour: str, setting: str
+    axes: Any,
+    places: Sequence[Values],
+    runs: Sequence[Quantity],
+    looks: Mapping[str, Look],
+    setting: str,
 ) -> None:
     """places, runs: the horizontal and the vertical values of each random seed."""
+    look = looks[setting]
     values = [run.values for run in runs]
     means = _mean(places), _mean(values)
     for across, run in zip(places, runs, strict=True):
-        if 0 < len(run.names) < len(COLOURS):  # more nodes would share colours
-            for name, line, own in zip(run.names, run.nodes, COLOURS[1:], strict=False):
-                axes.plot(across, line, color=own, linewidth=0.7, label=name)
+        if names := _named_nodes(run):
+            for name, line in zip(names, run.nodes, strict=True):
+                axes.plot(across, line, **looks[name].marked(len(line)), linewidth=0.7, label=name)
             continue
         for line in [run.values] if len(runs) == BAND_MIN - 1 else run.nodes:
-            axes.plot(across, line, color=colour, linewidth=0.7, alpha=0.4)
+            axes.plot(across, line, **look.line(), linewidth=0.6, alpha=0.3)
     if len(runs) >= BAND_MIN:
         widths = list(map(_uncertainty, zip(*values, strict=True)))
         low, high = (
             [y + sign * width for y, width in zip(means[1], widths, strict=True)]
             for sign in (-1, 1)
         )
-        axes.fill_between(means[0], low, high, color=colour, alpha=0.2, linewidth=0)
-    axes.plot(*means, color=colour, linewidth=1.8, label=setting)
+        axes.fill_between(means[0], low, high, color=look.colour, alpha=0.2, linewidth=0)
+    axes.plot(*means, **look.marked(len(means[0])), linewidth=1.8, label=setting)
 
 
 def _mean(runs: Sequence[Values]) -> list[float]:

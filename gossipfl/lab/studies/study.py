@@ -1,13 +1,14 @@
 """The simulations of one command: the runs, their settings and their results."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from gossipfl.lab.simulation.experiment import Experiment, Result
 from gossipfl.lab.simulation.population import Rows
+from gossipfl.lab.simulation.unused import unused_options
 from gossipfl.lab.studies.history import Histories, history_of
 from gossipfl.lab.studies.origin import describe_origin
 
@@ -19,6 +20,7 @@ class Case:
     changes: the settings that differ between the runs, except for the random seed, as plain values.
     code: source code of the parts that a program supplies, such as a topology.
     name: replaces the changes in tables and plots.
+    unused: the changes that do not affect this run. Their values are None.
     """
 
     experiment: Experiment
@@ -26,16 +28,33 @@ class Case:
     changes: Mapping[str, Any] = field(factory=dict)
     code: str = ""
     name: str = ""
+    unused: frozenset[str] = frozenset()
+
+    @property
+    def used(self) -> dict[str, Any]:
+        """The changes that affect this run."""
+        return {key: value for key, value in self.changes.items() if key not in self.unused}
 
     @property
     def setting(self) -> str:
         """The settings in which this run differs, as text; "" if there are none."""
-        return self.name or ", ".join(f"{key} {value}" for key, value in self.changes.items())
+        return self.name or ", ".join(f"{key} {value}" for key, value in self.used.items())
 
     @property
     def label(self) -> str:
         """The settings in which this run differs, and its random seed, as text."""
         return ", ".join(filter(None, (self.setting, f"seed {self.experiment.seed}")))
+
+
+def distinct_cases(cases: Iterable[Case]) -> list[Case]:
+    """Of runs that differ only in options which their algorithm does not use, the first one."""
+    found: dict[str, Case] = {}
+    for case in cases:
+        unused = unused_options(case.experiment.algorithm).intersection(case.changes)
+        changes = {key: None if key in unused else x for key, x in case.changes.items()}
+        reduced = evolve(case, changes=changes, unused=unused)
+        found.setdefault(reduced.label, reduced)
+    return [*found.values()]
 
 
 @frozen(kw_only=True, eq=False, slots=False)

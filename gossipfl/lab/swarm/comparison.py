@@ -13,12 +13,14 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import joined_rows, split_validation
 from gossipfl.errors import ConfigError
+from gossipfl.lab.simulation.churn import OnOff
 from gossipfl.lab.simulation.experiment import TOPOLOGY, Experiment, start
 from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.studies.history import History, history_of
 from gossipfl.lab.studies.live import run_shown
 from gossipfl.lab.studies.processes import local_engine
 from gossipfl.lab.studies.study import Case, Study
+from gossipfl.lab.swarm.absences import ChurnPlan
 from gossipfl.lab.swarm.parts import Parts
 from gossipfl.lab.swarm.record import Result
 from gossipfl.lab.swarm.work import Work
@@ -36,7 +38,7 @@ class Baselines:
 
     @classmethod
     def of(
-        cls, work: Work, names: str, topology: str, group_size: int | None, seed: int
+        cls, work: Work, names: str, topology: str, group_size: int | None, plan: ChurnPlan
     ) -> "Baselines":
         """names: with commas between them. Raises ConfigError if one cannot run."""
         manifest = work.manifest
@@ -51,17 +53,22 @@ class Baselines:
             partition="by-group",
             topology=TOPOLOGY if manifest.has_groups else topology,
             group_size=group_size,
-            seed=seed,
+            churn=plan.churn,
+            seed=plan.seed,
         )
-        rows = _rows(work.parts, manifest, seed)
+        rows = _rows(work.parts, manifest, plan.seed)
         chosen = tuple(dict.fromkeys(map(str.strip, names.split(","))))
         for name in chosen:  # a mistake must not cost the swarm's run
             start(evolve(experiment, algorithm=name), rows)
         return cls(experiment, rows, chosen)
 
     def run(self, swarm: Result) -> Study:
-        """Simulate the baselines for the swarm's mean number of rounds."""
-        rounds = max(1, round(fmean(swarm.rounds)))
+        """Simulate the baselines for as long as the swarm has run, counted in its rounds."""
+        churn = self.experiment.churn
+        if isinstance(churn, OnOff):  # an offline node makes no rounds
+            rounds = max(1, round(fmean(swarm.rounds) / (1 - churn.share)))
+        else:
+            rounds = max(1, *swarm.rounds)
         every = math.ceil(rounds / EVALUATIONS)
         experiment = evolve(self.experiment, rounds=rounds, evaluate_every=every)
         cases = [

@@ -31,6 +31,7 @@ class Member:
     """The directory of a node, its arguments, and its process.
 
     condition: the intended condition; DOWN before the first start.
+    is_away: whether churn has suspended its process, whatever its condition.
     answers: whether it has responded since its last start.
     own_clock: whether it is started with a wall clock that `jump` can change.
     command: the gossipfl command that runs it.
@@ -46,6 +47,8 @@ class Member:
     own_clock: bool = False
     command: tuple[str, ...] = ("node",)
     variables: dict[str, str] = field(factory=dict)
+    is_away: bool = field(default=False, init=False)
+    _is_suspended: bool = field(default=False, init=False)
     _clock_off_s: float = field(default=0.0, init=False)
 
     @property
@@ -70,6 +73,11 @@ class Member:
         """Whether its process should be running."""
         return self.condition is not Condition.DOWN
 
+    @property
+    def can_answer(self) -> bool:
+        """Whether it has responded since its start, and is neither down nor suspended."""
+        return self.answers and self.condition is Condition.UP and not self.is_away
+
     async def start(self, enter: list[str], *extra: str) -> None:
         """Start the process, or start it again. `enter` is put before the command."""
         program = ["-m", "gossipfl"]
@@ -85,6 +93,8 @@ class Member:
             )
         self.condition = Condition.UP
         self.answers = False
+        self.is_away = False
+        self._is_suspended = False
 
     async def wait_for_answer(self) -> None:
         """Wait until it responds or is taken down. Raises NodeDied if it ends by itself."""
@@ -116,7 +126,7 @@ class Member:
             try:
                 answer = await ask(self.socket, what)
             except StateError:
-                is_busy = self.answers and self.condition is Condition.UP and self._is_running
+                is_busy = self.can_answer and self._is_running
                 if not is_busy or trio.current_time() >= deadline_s:
                     raise
                 await trio.sleep(0.1)
@@ -132,12 +142,23 @@ class Member:
             await self.process.wait()
 
     def pause(self) -> None:
-        self._signal(partial(set_paused, is_paused=True))
         self.condition = Condition.PAUSED
+        self._suspend_or_continue()
 
     def resume(self) -> None:
-        self._signal(partial(set_paused, is_paused=False))
         self.condition = Condition.UP
+        self._suspend_or_continue()
+
+    def set_away(self, is_away: bool) -> None:
+        self.is_away = is_away and self.is_wanted
+        self._suspend_or_continue()
+
+    def _suspend_or_continue(self) -> None:
+        """Only changes are signalled, because Windows counts how often a process is suspended."""
+        is_paused = self.is_away or self.condition is Condition.PAUSED
+        if is_paused != self._is_suspended:
+            self._signal(partial(set_paused, is_paused=is_paused))
+            self._is_suspended = is_paused
 
     def jump(self, seconds: float) -> None:
         """Move its wall clock by this number of seconds."""

@@ -9,6 +9,7 @@ from attrs import evolve
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.listing import escaped
 from gossipfl.errors import TrainingFailed
+from gossipfl.lab.swarm.absences import Absences, ChurnPlan
 from gossipfl.lab.swarm.evaluation import Scores, View, slowest_rounds
 from gossipfl.lab.swarm.liveview import POLL_S, ProgressView
 from gossipfl.lab.swarm.member import Member
@@ -80,6 +81,7 @@ async def run_swarm(
     script: FaultScript = QUIET,
     server: "ServerScores | None" = None,
     page: "SwarmPage | None" = None,
+    churn: ChurnPlan | None = None,
 ) -> tuple[Result, list[View], T]:
     """Start all nodes, observe them until they have converged, and stop them.
 
@@ -91,6 +93,7 @@ async def run_swarm(
     swarm.prepare(script)
     model_bytes = 4 * swarm.manifest.parameters
     recorder = Recorder(title, model_bytes, judge)
+    absences = Absences(swarm.members, churn)
     with ProgressView(title, model_bytes, judge.measure) as live:
         async with swarm.running(*arguments), trio.open_nursery() as nursery:
             if server is not None:
@@ -122,22 +125,26 @@ async def run_swarm(
                 await trio.sleep(POLL_S)
                 # Before the views, which would lack a node that starts later.
                 is_done = nursery.child_tasks <= scoring
-                views = await swarm.views()
-                if not views:  # all running nodes have just been started
+                online = await swarm.views()
+                views = absences.with_absent(online)
+                absences.follow(trio.current_time() - start_s)
+                if not (online or absences.are_all_gone):  # they are away, or have just started
                     continue
                 show(views)
                 lasting, failing = _troubles(views)
                 for text in lasting + failing:
                     warn(text)
                 before = rounds
-                rounds = slowest_rounds(views)
+                rounds = slowest_rounds(online or views)
                 if rounds != before or not is_done:
                     moved_s = trio.current_time()
                 still_s = trio.current_time() - moved_s
                 if still_s >= FAILING_S and len(failing) == len(views):
                     raise TrainingFailed(f"all nodes fail; {failing[0]}")
                 is_stuck = still_s >= STUCK_S and any(map(_waits, views))
-                if (convergence.reached(views) and is_done) or is_stuck:
+                has_converged = absences.are_all_gone or convergence.reached(online)
+                if (has_converged and is_done) or is_stuck:
+                    absences.end()
                     last = await at_end()
                     break
             if isinstance(swarm.manifest, ForeignManifest):  # only its nodes can evaluate an app

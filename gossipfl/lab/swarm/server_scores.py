@@ -17,7 +17,6 @@ from gossipfl.common.listing import escaped
 from gossipfl.errors import StateError, TrainingFailed
 from gossipfl.lab.swarm.member import Member
 from gossipfl.node.app_results import trained_arrays
-from gossipfl.transports.fault_scripts.script import Condition
 
 Arrays = dict[str, Array]
 # Returns the scores of a round's arrays. Raises TrainingFailed.
@@ -82,7 +81,7 @@ class ServerScores:
         while not is_last and not self.failure:
             await trio.sleep(POLL_S)
             is_last = self._is_last
-            running = [x for x in members if x.answers and x.condition is Condition.UP]
+            running = [x for x in members if x.can_answer]
             with suppress(StateError):  # a fault has stopped a node meanwhile
                 states = [await member.ask("rounds") for member in running]
                 training = [state for state in states if not state["fails"]] or states

@@ -212,7 +212,7 @@ class Swarm:
 
         Returns a line for each node that could not. Raises NodeDied.
         """
-        waiting = [x for x in self.members if x.answers and x.condition is Condition.UP]
+        waiting = [x for x in self.members if x.can_answer]
         failures = []
         with trio.move_on_after(FINISH_TIMEOUT_S):
             while waiting:
@@ -230,8 +230,7 @@ class Swarm:
 
     async def views(self) -> list[View]:
         """The state of all running nodes. Raises NodeDied if one has ended by itself."""
-        asked = [member for member in self.members if member.answers]
-        found = [await self.view(member) for member in asked if member.condition is Condition.UP]
+        found = [await self.view(member) for member in self.members if member.can_answer]
         return [view for view in found if view is not None]
 
     def addresses(self) -> list[str]:
@@ -244,7 +243,7 @@ class Swarm:
             status = await member.ask("status")
             model = await member.ask("model")
         except StateError:
-            if member.condition is Condition.UP and member.answers:
+            if member.can_answer:
                 raise member.died() from None
             return None
         view = view_of(status, model)

@@ -350,6 +350,10 @@ class ArrayRun:
     def candidates(self) -> Sequence[Candidate]:
         return _Candidates(self, self._population)
 
+    @property
+    def scored(self) -> Sequence[Candidate]:
+        return self.candidates
+
 
 @frozen(eq=False)
 class _Judged:

@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gossipfl.lab.simulation.baselines.aggregation import Rule, apply_rule
 from gossipfl.lab.simulation.baselines.dense import Vector, pack, seal, unpack
 from gossipfl.lab.simulation.lying import claimed_model
+from gossipfl.lab.simulation.measurement import Vectors
 from gossipfl.lab.simulation.world import World
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.wire.messages import Request
@@ -33,9 +34,13 @@ class FedAvg:
         self.merged_messages = self.late_messages = 0
 
     def start(self, world: World) -> None:
-        """Attach all nodes and start the first round."""
+        """Attach all nodes and start the first round.
+
+        sent_models: for each node, the coordinator's model when it last could reach that node.
+        """
         self.world = world
         self.central = Replica(world.initial, samples=1, step_size=0, activity=0)
+        self.sent_models = [Vectors.copy_of(self.central)] * len(world.members)
         self._results: dict[int, Request] = {}
         for node in range(len(world.members)):
             world.network.attach(node, partial(self._train, node))
@@ -64,8 +69,11 @@ class FedAvg:
 
     def _begin(self) -> None:
         message = seal(self.central.rounds + 1, 1, self.publish())
+        model = Vectors.copy_of(self.central)
         for node in filter(self.world.presence.is_online, range(self._coordinator)):
             self.world.network.send(self._coordinator, node, message)
+            if self.world.is_partner(self._coordinator, node):
+                self.sent_models[node] = model
         self.world.engine.schedule(max(self.world.intervals_s), self._finish)
 
     def _train(self, node: int, sender: int, message: Request) -> None:

@@ -14,7 +14,8 @@ class Synchronous(ABC):
     """All nodes have the same rounds. The slowest node defines their length.
 
     At the start of a round, all online nodes train and send. After half of its time, they mix what
-    has arrived. Later messages are ignored.
+    has arrived. Later messages are ignored. A node that comes online meanwhile waits for the next
+    round.
     """
 
     def __init__(self) -> None:
@@ -78,15 +79,17 @@ class Synchronous(ABC):
             self.late_messages += 1
 
     def _begin(self) -> None:
-        training = [node for node in self._online() if self.trains(node)]
+        self.world.views.begin_round()
+        present = self._online(range(len(self.members)))
+        training = [node for node in present if self.trains(node)]
         for node in training:
             self.train(node)
         for node in training:
             self.speak(node)
-        self.world.engine.schedule(self._half_s(), self._finish)
+        self.world.engine.schedule(self._half_s(), self._finish, present)
 
-    def _finish(self) -> None:
-        for node in self._online():
+    def _finish(self, present: Sequence[int]) -> None:
+        for node in self._online(present):
             self.merged_messages += len(self._inboxes[node])
             self.mix(node, self._inboxes[node])
             self.members[node].end_round()
@@ -95,8 +98,8 @@ class Synchronous(ABC):
         self.round += 1
         self.world.engine.schedule(self._half_s(), self._begin)
 
-    def _online(self) -> list[int]:
-        return [n for n in range(len(self.members)) if self.world.presence.is_online(n)]
+    def _online(self, nodes: Iterable[int]) -> list[int]:
+        return [node for node in nodes if self.world.presence.is_online(node)]
 
     def _half_s(self) -> float:
         return max(self.world.intervals_s) / 2
