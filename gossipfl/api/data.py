@@ -1,12 +1,10 @@
 """Finds the data that a program names or passes."""
 
-import shutil
-import tempfile
-import weakref
+import time
 from itertools import compress
 from os import PathLike
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -15,11 +13,10 @@ from gossipfl.api.recording import recorded
 from gossipfl.api.series import in_order, is_panel, stacked
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.preprocessing.arrays import Arrays, has_rows
+from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
 
-# Types of Polars that only its JSON lines can have.
-_NOT_IN_CSV: Final = {"Array", "Binary", "Duration", "List", "Struct"}
 # Any also stands for a data frame of pandas or Polars, which need not be installed.
 Data = str | PathLike[str] | tuple[ArrayLike, ArrayLike] | Any
 
@@ -38,7 +35,7 @@ def find_data(
     if is_panel(data):
         raise DataError("the cells of the data frame are series; give it with targets, as (X, y)")
     if is_frame(data):
-        return write_frame(data)
+        return in_memory(data)
     if not isinstance(data, tuple) or len(data) != 2:
         raise DataError(
             f"data are a file, a data frame or a pair of arrays (X, y), not {type(data).__name__}"
@@ -75,21 +72,11 @@ def is_frame(data: Any) -> bool:
     return hasattr(data, "columns") and (hasattr(data, "to_csv") or hasattr(data, "write_csv"))
 
 
-def write_frame(frame: Any) -> Path:
-    """A text file with the rows, so that all rules for files apply to them.
+def in_memory(frame: Any) -> Path:
+    """What stands for the file with the rows of a data frame."""
+    from gossipfl.data.readers.typed.frames import rows_of_frame  # arrays need no readers of tables
 
-    The file is deleted when the program no longer uses the data frame.
-    """
-    folder = tempfile.mkdtemp(prefix="gossipfl-")
-    weakref.finalize(frame, shutil.rmtree, folder, ignore_errors=True)
-    path = Path(folder, "data-frame.csv")
-    if hasattr(frame, "write_csv"):
-        kinds = {kind.base_type().__name__ for kind in getattr(frame, "schema", {}).values()}
-        (frame.write_ndjson if kinds & _NOT_IN_CSV else frame.write_csv)(path)
-    else:
-        # Row numbers are left out. Any other index can be the time.
-        frame.to_csv(path, index=type(frame.index).__name__ != "RangeIndex")
-    return path
+    return InMemory.of(rows_of_frame(frame, time.time()))
 
 
 def _array(values: ArrayLike) -> "np.ndarray[Any, np.dtype[Any]]":

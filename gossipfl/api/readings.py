@@ -12,7 +12,7 @@ from numpy.typing import ArrayLike
 
 from gossipfl.answers.trained import NO_POSITIONS, TrainedModel, UsableModel
 from gossipfl.api.column_order import check_order
-from gossipfl.api.data import is_frame, write_frame
+from gossipfl.api.data import in_memory, is_frame
 from gossipfl.api.recording import recorded
 from gossipfl.api.series import is_panel, stacked
 from gossipfl.common.warn import warn_caller
@@ -34,17 +34,14 @@ from gossipfl.data.preprocessing.arrays import (
     without_targets,
     wrong_shape,
 )
-from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.preprocessing.filling import text_places
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_blank, of_examples, without_readings
-from gossipfl.data.readers.device_formats import NodeFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over
-from gossipfl.data.table import Table, count_rows, number_column
+from gossipfl.data.table import Table, count_rows
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError, StateError
 from gossipfl.tasks.reading import read_inputs
-from gossipfl.tasks.registry import task_of
 
 Readings = str | PathLike[str] | ArrayLike | Mapping[str, Any] | Sequence[Mapping[str, Any]]
 # Signals that are this many times as strong or weak as usual probably have another unit.
@@ -108,10 +105,7 @@ def read_readings(
     elif is_frame(found):
         if getattr(found, "shape", ())[:1] == (0,):
             return of_examples("the data frame", np.empty((0, schema.inputs), np.float32))
-        table = _numbers(found, schema, given)
-        if table is not None:
-            return _told(task_of(schema).builder.inputs(table, given, scale))
-        found = write_frame(found)
+        found = in_memory(found)
     elif isinstance(found, (str, PathLike)):
         found = find_file(found)
     if isinstance(found, Path):
@@ -211,26 +205,3 @@ def _told(inputs: Inputs) -> Inputs:
     if len(inputs.table) > 1:  # in a single row, it is an ordinary gap
         warn_caller(notes_on_blank(inputs.blank))
     return inputs
-
-
-def _numbers(frame: Any, schema: Schema, given: FileFormat) -> Table | None:
-    """The columns that the model reads, without a detour through text.
-
-    None if text, times or a node's settings matter, or if a column is missing.
-    """
-    if isinstance(given, NodeFormat):
-        return None
-    if isinstance(schema.columns, int) or schema.windowing.length > 1 or schema.increases:
-        return None
-    if any(rule.kind in ("category", "clock") for rule in schema.recipe):
-        return None
-    places = {str(name): name for name in frame.columns}
-    found = [name for name in find_columns(tuple(places), schema, given).values() if name != ""]
-    if not found or None in found:
-        return None
-    cells = {name: np.asarray(frame[places[name]]) for name in found if name}
-    if any(each.ndim != 1 or each.dtype.kind not in "iuf" for each in cells.values()):
-        return None
-    columns = tuple(number_column(name, each.astype(np.float64)) for name, each in cells.items())
-    lines = np.arange(len(columns[0]))
-    return Table(source="the data frame", columns=columns, lines=lines, header=tuple(places))

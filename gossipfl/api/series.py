@@ -19,7 +19,8 @@ def is_panel(values: Any, schema: Schema | None = None, targets: Any = None) -> 
     """
     if not hasattr(values, "iat") or values.ndim != 2 or not values.size:
         return False
-    if all(getattr(cell, "ndim", 0) == 1 for cell in values.iloc[0]):
+    may_be_nested = getattr(values.iat[0, 0], "ndim", 0) == 1  # a whole row takes much longer
+    if may_be_nested and all(getattr(cell, "ndim", 0) == 1 for cell in values.iloc[0]):
         return schema is None or len(schema.shape) == 2
     if values.index.nlevels < 2:
         return False

@@ -101,22 +101,35 @@ def test_a_table_with_one_sensor_in_each_row_has_the_last_reading_of_the_others(
     ]
 
 
+class RangeIndex:
+    """The index of a pandas data frame whose rows are numbered."""
+
+
+class Series:
+    def __init__(self, cells):
+        self._array = np.array(cells)
+        self.dtype = self._array.dtype
+
+    def to_numpy(self):
+        return self._array
+
+
 class Frame:
     """The parts of a pandas data frame that gossipfl uses."""
+
+    to_csv = None
+    index = RangeIndex()
 
     def __init__(self, **columns):
         self.columns = list(columns)
         self.shape = len(next(iter(columns.values()))), len(columns)
         self._cells = columns
-        self.index = range(self.shape[0])
+
+    def __len__(self):
+        return self.shape[0]
 
     def __getitem__(self, name):
-        return np.array(self._cells[name])
-
-    def to_csv(self, path, *, index):
-        rows = zip(*self._cells.values(), strict=True)
-        texts = [",".join("" if x != x else str(x) for x in row) or '""' for row in rows]
-        path.write_text("\n".join([",".join(self.columns), *texts]) + "\n")
+        return Series(self._cells[name])
 
 
 NAN = float("nan")

@@ -25,6 +25,7 @@ from gossipfl.data.readers.device_formats import MachineFiles
 from gossipfl.data.readers.endings import EXPORTS, SUFFIXES, is_npz
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.selection import Selection
+from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.sources import TEXTS, load, load_written, merged
 from gossipfl.data.table import Table, count_rows, missing_columns
@@ -154,8 +155,9 @@ def joined_devices(parts: Sequence[Dataset]) -> tuple[Dataset, IndexArray]:
 
 
 def _files_of(data: Path) -> dict[str, Path]:
-    with file_errors(data):
-        data.stat()
+    if not isinstance(data, InMemory):
+        with file_errors(data):
+            data.stat()
     files = device_files(data)
     if not files:
         raise DataError(f"{data}: which rows are of which device? {REMEDY.capitalize()} COLUMN")

@@ -7,12 +7,17 @@ from pathlib import Path
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import AUDIO, PICTURES, kind_of
 from gossipfl.data.readers.selection import Selection
+from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
 
 def load_one(path: Path, selection: Selection, given: FileFormat) -> Table:
     """The rows of one file as they are written. Raises DataError."""
+    if isinstance(path, InMemory):
+        from gossipfl.data.readers.typed.reader import read_typed
+
+        return read_typed(path.rows, selection, given)
     kind = kind_of(path)
     if kind in (AUDIO, PICTURES):
         what = "a recording" if kind is AUDIO else "a picture"

@@ -1,26 +1,18 @@
-"""Reads Parquet files with the optional dependency pyarrow.
+"""Reads Parquet files with the optional dependency pyarrow."""
 
-Numbers are taken as they are. Everything else becomes text, and is read like that of a text file.
-"""
-
-from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
-import attrs
 import numpy as np
 from attrs import frozen
-from numpy.typing import NDArray
 
-from gossipfl.data.cells.words import Names, clean_text
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.shown import clock_text, number_text
-from gossipfl.data.readers.text.blocks import rows_per_block
-from gossipfl.data.readers.text.builder import Builder
-from gossipfl.data.readers.text.layout import HEAD_LINES, Layout
-from gossipfl.data.readers.text.reader import LineReader, find_odd, fit_selection, plan
+from gossipfl.data.readers.typed.cells import Cells, Numbers, Times, of_array, of_moments, of_values
+from gossipfl.data.readers.typed.reader import read_typed
+from gossipfl.data.readers.typed.rows import TypedRows
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
@@ -34,7 +26,9 @@ def read_parquet_table(path: Path, selection: Selection, given: FileFormat) -> T
     import pyarrow as pa
 
     try:
-        return _read(path, selection, given)
+        with _open(path) as file:
+            rows = _ParquetRows(path, file, selection)
+            return read_typed(rows, selection, given, TABLE_BYTES_MAX)
     except (OSError, pa.ArrowException) as error:
         # pyarrow also raises OSError for data that it cannot decode, but without an error number.
         if isinstance(error, OSError) and error.errno is not None:
@@ -42,44 +36,38 @@ def read_parquet_table(path: Path, selection: Selection, given: FileFormat) -> T
         raise DataError(f"{path}: damaged or not a Parquet file; write it again") from None
 
 
-def _read(path: Path, selection: Selection, given: FileFormat) -> Table:
-    with _open(path) as file:
+class _ParquetRows(TypedRows):
+    """One column at a time is in memory."""
+
+    def __init__(self, path: Path, file: Any, selection: Selection) -> None:
         parts = _parts(file.schema_arrow)
-        notes = _left_out(path, parts, [*(selection.names or ()), *selection.apart])
-        parts = [part for part in parts if part.is_cell]
+        self._file = file
+        self._names = [part.name for part in parts if part.is_cell]
+        self._origins = [*dict.fromkeys(part.origin for part in parts if part.is_cell)]
+        self._head: Any = None
         # Clusters of earlier releases can have row labels as inputs.
-        labels = {part.name for part in parts if part.name.startswith(_LABELS)}
+        labels = {name for name in self._names if name.startswith(_LABELS)}
         labels -= set(selection.names or ())
-        names = ("" if part.name in labels else clean_text(part.name) for part in parts)
-        layout = Layout(",", tuple(names), 1)
-        twice = {name for name, count in Counter(layout.names).items() if name and count > 1}
-        if given.where:
-            raise DataError(f"{path}: --where is for text files and workbooks; save it as CSV")
-        selection = fit_selection(selection, layout.names)
-        _, first = next(_blocks(file, parts, HEAD_LINES, [True] * len(parts)), (None, []))
-        sample = [list(row) for row in zip(*first, strict=True)]
-        words = set(selection.words)
-        while True:
-            wanted = plan(layout, sample, selection, words, str(path))
-            rows = file.metadata.num_rows
-            for name in (layout.names[each.place] for each in wanted):
-                if name in twice:  # the library finds columns by their names
-                    raise DataError(f"{path}: two columns named {name!r}; rename one")
-            if 8 * rows * len(wanted) > TABLE_BYTES_MAX:
-                raise DataError(f"{path}: above {TABLE_BYTES_MAX >> 20} MiB; keep fewer rows")
-            reader = LineReader(
-                source=str(path), layout=layout, wanted=wanted, records=None, given=given
-            )
-            builder = Builder(str(path), layout, wanted, rows, given.date_order)
-            chosen = [parts[w.place] for w in wanted]
-            in_words = [w.kind == "words" for w in wanted]
-            for numbers, cells in _blocks(file, chosen, rows_per_block(len(chosen)), in_words):
-                builder.add_columns(numbers, cells)
-            table = reader.table(*builder.finish(ended=True))
-            wrong = find_odd(table.columns) - words
-            if not wrong or selection.names is not None:
-                return attrs.evolve(table, notes=(*notes, *table.notes))
-            words |= wrong
+        self.source = str(path)
+        self.names = ["" if name in labels else name for name in self._names]
+        self.length = file.metadata.num_rows
+        self.nested = [(part.name, str(part.kind)) for part in parts if not part.is_cell]
+        self.written_s = path.stat().st_mtime
+
+    def cells(self, place: int, rows: int | None = None) -> Cells:
+        name = self._names[place]
+        table = _flat(self._file.read([name])) if rows is None else self._first(rows)
+        found = table.schema.get_all_field_indices(name)
+        return _cells(table.column(found[self._names[:place].count(name)]))
+
+    def _first(self, rows: int) -> Any:
+        import pyarrow as pa
+
+        if self._head is None:
+            batch = next(self._file.iter_batches(rows, columns=self._origins), None)
+            empty = self._file.schema_arrow.empty_table()
+            self._head = _flat(empty if batch is None else pa.Table.from_batches([batch]))
+        return self._head
 
 
 def _open(path: Path) -> Any:
@@ -131,68 +119,37 @@ def _flat(table: Any) -> Any:
     return table
 
 
-def _left_out(path: Path, parts: Sequence[_Part], wanted: Collection[str]) -> tuple[str, ...]:
-    """Notes on columns without single values. Raises DataError for wanted ones."""
-    known = Names(wanted)
-    notes = []
-    for part in parts:
-        if not part.is_cell:
-            what = f"holds {part.kind}"
-            if known.find(part.name):
-                raise DataError(
-                    f"{path}, column {part.name!r}: {what}; convert it to numbers or text"
-                )
-            notes.append(f"{part.name}: {what}, left out")
-    return tuple(notes)
-
-
-def _blocks(
-    file: Any, parts: Sequence[_Part], rows: int, in_words: Sequence[bool]
-) -> Iterator[tuple[NDArray[np.int64], list[Any]]]:
-    """(numbers of the rows, cells of each column) of successive blocks; see `_cells`."""
-    import pyarrow as pa
-
-    start = 0
-    origins = list(dict.fromkeys(part.origin for part in parts))
-    for batch in file.iter_batches(rows, columns=origins):
-        block = _flat(pa.Table.from_batches([batch]))
-        # `plan` refuses two columns with the same name, if they are needed.
-        places = [block.schema.get_all_field_indices(part.name)[0] for part in parts]
-        cells = [_cells(block.column(i), in_words=w) for i, w in zip(places, in_words, strict=True)]
-        yield np.arange(start, start + len(block)), cells
-        start += len(block)
-
-
-def _cells(column: Any, *, in_words: bool) -> Any:
-    """Numbers f64[n] with NaN for missing ones, or texts.
-
-    in_words: whether numbers become text as well.
-    """
+def _cells(column: Any) -> Cells:
     import pyarrow as pa
     from pyarrow import types
 
     column = column.combine_chunks()
     kind = column.type
     if types.is_dictionary(kind):
-        codes = column.indices.fill_null(-1).to_numpy()
-        used, places = np.unique(codes, return_inverse=True)
-        distinct = pa.chunked_array([column.dictionary.take(pa.array(used[used >= 0]))])
-        texts = _cells(distinct, in_words=True)
-        texts = [""] * (len(used) - len(texts)) + texts
-        return [texts[place] for place in places]
-    if types.is_integer(kind) or types.is_floating(kind) or types.is_decimal(kind):
-        if not in_words:
-            return column.cast(pa.float64(), safe=False).to_numpy(zero_copy_only=False)
-        numbers = (column if types.is_integer(kind) else column.cast(pa.float64())).to_pylist()
-        return ["" if each is None else number_text(each) for each in numbers]
-    if types.is_duration(kind):
-        lengths = column.cast(pa.duration("us"), safe=False).cast(pa.int64()).to_pylist()
-        return ["" if each is None else clock_text(each / 1e6) for each in lengths]
+        used, places = np.unique(column.indices.fill_null(-1).to_numpy(), return_inverse=True)
+        distinct = _cells(pa.chunked_array([column.dictionary.take(pa.array(used[used >= 0]))]))
+        return distinct.take(places - (len(used) - len(distinct)))
+    if types.is_integer(kind):
+        gaps = column.is_null().to_numpy(zero_copy_only=False)
+        return Numbers(column.fill_null(0).to_numpy(), gaps)
+    if types.is_decimal(kind):
+        column = column.cast(pa.float64(), safe=False)
+    if types.is_floating(column.type) or types.is_duration(kind) or types.is_date(kind):
+        return of_array(column.to_numpy(zero_copy_only=False))
     if types.is_timestamp(kind):
-        column = column.cast(pa.timestamp("us", "UTC" if kind.tz else None), safe=False)
-    elif types.is_time64(kind):
-        column = column.cast(pa.time64("us"), safe=False)
-    elif not types.is_temporal(kind) and not types.is_boolean(kind):
-        texts = (each or "" for each in column.to_pylist())
-        return [each if isinstance(each, str) else each.decode(errors="replace") for each in texts]
-    return column.cast(pa.string()).fill_null("").to_pylist()
+        column = column.cast(pa.timestamp("us", kind.tz), safe=False)
+        return of_moments(column.to_numpy(zero_copy_only=False), kind.tz and _last_offset(column))
+    if types.is_time(kind):
+        counts = column.cast(pa.time64("ns")).cast(pa.int64())
+        return Times(counts.to_numpy(zero_copy_only=False) / 1e9, has_dates=False)
+    if types.is_boolean(kind):
+        return _cells(pa.chunked_array([column.cast(pa.string()).dictionary_encode()]))
+    return of_values(column.to_pylist())
+
+
+def _last_offset(moments: Any) -> timedelta:
+    """From UTC. It is 0 without any moment, and for time zones that this system lacks."""
+    with suppress(LookupError, ValueError, OverflowError):
+        offset: timedelta = moments.drop_null()[-1].as_py().utcoffset()
+        return offset
+    return timedelta()

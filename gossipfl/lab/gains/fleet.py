@@ -20,6 +20,7 @@ from gossipfl.data.datasets.devices import (
 )
 from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema_inference.fleet_table import PARTIAL
 from gossipfl.data.schema_inference.hints import restarting_totals
@@ -141,7 +142,8 @@ def read_whole_devices(
         if own := [each.name for each in files if each.format != spec.format]:
             notes.append(f"read with the saved settings of their nodes: {first_names(own, 8)}")
     else:
-        is_one_table = isinstance(whole, Path) and whole.is_file() and not has_examples(whole)
+        is_file = isinstance(whole, InMemory) or (isinstance(whole, Path) and whole.is_file())
+        is_one_table = is_file and not has_examples(whole)
         if is_one_table and column is None:
             raise DataError(
                 f"{whole}: which rows are of which device? {REMEDY.capitalize()} COLUMN"

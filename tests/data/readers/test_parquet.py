@@ -175,11 +175,11 @@ def test_row_labels_of_pandas_have_no_name_as_in_csv_files(tmp_path):
     assert [each.name for each in survey_file(path)] == ["temp", ""]
 
 
-def test_two_columns_with_the_same_name_are_refused(tmp_path):
+def test_two_columns_with_the_same_name_get_numbers_as_in_csv_files(tmp_path):
     pa = pytest.importorskip("pyarrow")
     import pyarrow.parquet
 
     table = pa.table([pa.array([1.5]), pa.array([2.5]), pa.array(["x"])], names=["a", "a", "y"])
     pyarrow.parquet.write_table(table, tmp_path / "d.parquet")
-    with pytest.raises(DataError, match="two columns named 'a'; rename one"):
-        infer_schema(tmp_path / "d.parquet", "y")
+    cells = {each.name: each.column.cell(0) for each in survey_file(tmp_path / "d.parquet")}
+    assert cells == {"a": 1.5, "a 2": 2.5, "y": "x"}

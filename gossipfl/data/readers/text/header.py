@@ -24,10 +24,10 @@ from gossipfl.data.cells.counts import names_times
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cells.units import find_unit
-from gossipfl.data.cells.words import Names, clean_text, distinct_names, is_missing, without_unit
+from gossipfl.data.cells.words import Names, clean_text, is_missing, without_unit
 from gossipfl.data.cleaning.wide import is_wide
 from gossipfl.data.format import SEPARATORS, FileFormat
-from gossipfl.data.known_format import Doubt, Header
+from gossipfl.data.known_format import Header
 from gossipfl.data.readers.text.fixed import cut_fixed, find_edges
 from gossipfl.data.readers.text.headless import (
     counts_columns,
@@ -35,7 +35,14 @@ from gossipfl.data.readers.text.headless import (
     propose_header,
     takes_positions,
 )
-from gossipfl.data.readers.text.layout import HEAD_LINES, Cells, Layout, is_blank, split_line
+from gossipfl.data.readers.text.layout import (
+    HEAD_LINES,
+    Cells,
+    Layout,
+    is_blank,
+    notes_on_twins,
+    split_line,
+)
 from gossipfl.data.readers.text.precedents import contradictions, find_mark, known_header
 from gossipfl.data.readers.text.remarks import has_mostly_readings, is_comment
 from gossipfl.data.records.boot_lines import is_boot_line
@@ -406,11 +413,7 @@ class _Finder:
             notes += head.notes
         elif head.place < 0:
             notes += ("no line names the columns, so they have the names of earlier files",)
-        if len(set(names)) < len(names):
-            again = [(a, b) for a, b in zip(names, distinct_names(names), strict=True) if a != b]
-            notes += tuple(
-                Doubt(f"another column named {a!r} is called {b!r}") for a, b in again[:3]
-            )
+        notes += notes_on_twins(names)
         behind = self.rows[head.place + 1 :]
         whole = [row for row in behind if len(row.cells) >= self.width]
         first = next((row.line for row in whole if is_row_below(row.cells, holds, decimal)), None)

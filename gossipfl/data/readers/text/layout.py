@@ -9,6 +9,8 @@ import attrs
 
 from gossipfl.data.cells.content import Content
 from gossipfl.data.cells.numbers import Decimal
+from gossipfl.data.cells.words import distinct_names
+from gossipfl.data.known_format import Doubt
 from gossipfl.data.readers.text.encoding import LINE_BYTES_MAX
 from gossipfl.data.readers.text.fixed import cut_fixed
 from gossipfl.data.readers.text.row_filter import RowFilter
@@ -93,6 +95,14 @@ class Layout:
         if (self.least or self.width) <= len(cells) <= self.width:
             return cells + [""] * (self.width - len(cells))
         return None
+
+
+def notes_on_twins(names: Sequence[str]) -> tuple[str, ...]:
+    """Notes on the first columns whose names came before."""
+    if len(set(names)) == len(names):
+        return ()
+    again = [(a, b) for a, b in zip(names, distinct_names(names), strict=True) if a != b]
+    return tuple(Doubt(f"another column named {a!r} is called {b!r}") for a, b in again[:3])
 
 
 def head_lines(header: int | None) -> int:

@@ -23,7 +23,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NAMES_MAX, Doubt, KnownFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.blocks import in_blocks
-from gossipfl.data.readers.text.builder import Builder, Wanted, is_row
+from gossipfl.data.readers.text.builder import Builder, Kind, Wanted, is_row
 from gossipfl.data.readers.text.encoding import TextFile, scan_file
 from gossipfl.data.readers.text.header import find_layout
 from gossipfl.data.readers.text.kinds import ODD_SHARE, find_kinds
@@ -428,11 +428,28 @@ def plan(
 
     sample: first rows.  words: names of columns that are read as words, whatever they contain.
     """
-    names = distinct_names(layout.names)
+    kinds = find_kinds(layout, sample, find_readings(layout.names, selection), source)
+    if selection.names is None:  # otherwise the agreed recipe defines the kind of a column
+        for place in range(len(kinds)):
+            if are_codes([row[place] for row in sample]):
+                kinds[place] = "words"
+    return choose(layout.names, kinds, selection, words)
+
+
+def find_readings(header: Sequence[str], selection: Selection) -> set[str | None]:
+    """The names of the columns that an option or a model names as readings."""
+    find = Names(distinct_names(header)).find
+    return {*map(find, (*selection.readings, *(selection.names or ())))}
+
+
+def choose(
+    header: Sequence[str], known_kinds: Sequence[Kind], selection: Selection, words: Collection[str]
+) -> list[Wanted]:
+    """Like `plan`, if the kind of each column is known."""
+    names = distinct_names(header)
     known_names = Names(names)
     parts = set[str]()
-    readings = {*map(known_names.find, (*selection.readings, *(selection.names or ())))}
-    known_kinds = find_kinds(layout, sample, readings, source)
+    readings = find_readings(header, selection)
     chosen = dict(enumerate(names))
     if selection.names is not None:
         places = {name: place for place, name in chosen.items()}
@@ -450,8 +467,6 @@ def plan(
     switches = set(map(known_names.find, selection.switches))
     forced = set(map(known_names.find, words))
     kinds = {p: "words" if n in forced else known_kinds[p] for p, n in chosen.items()}
-    if selection.names is None:  # otherwise the agreed recipe defines the kind of a column
-        kinds |= {place: "words" for place in kinds if are_codes([row[place] for row in sample])}
     return [
         Wanted(
             place,

@@ -1,0 +1,1 @@
+"""Reads tables whose columns have types: Parquet files, data frames, and lists of Python values."""
