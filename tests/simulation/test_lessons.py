@@ -1,6 +1,7 @@
 """Devices whose rows come from calls."""
 
 import json
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -10,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.sources.lessons.calls.places import with_calls
+from gossipfl.sources.lessons.results.store import ResultStore
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted
 
@@ -232,6 +234,27 @@ async def test_a_constant_value_waits_and_a_reading_may_count_up(autojump_clock,
         assert schema_of(hall).row_columns == ("outdoor", "wind", "sun")
         (reply,) = await teach(hall, [{"value": 20, "readings": {"wind": 2}}])
         assert "outdoor" in reply["note"]
+
+
+@pytest.mark.parametrize(("usual", "other"), [("ok", "worn"), (0.0, 3.5)])
+async def test_more_of_the_only_label_reads_no_earlier_lessons(
+    autojump_clock, cluster, hall, rng, monkeypatch, usual, other
+):
+    lessons = [lesson | {"value": usual} for lesson in rooms(rng, 410)]
+    async with cluster.open():
+        await teach(hall, lessons[:400])
+        await trio.sleep(5)
+        await ask(hall)
+        with monkeypatch.context() as patch:
+            reads = Mock(side_effect=ResultStore.read_parts)
+            patch.setattr(ResultStore, "read_parts", lambda *arguments: reads(*arguments))
+            for lesson in lessons[400:]:
+                await teach(hall, [lesson])
+                await trio.sleep(2)
+                assert (await ask(hall))["provisional"] == usual
+        assert [each.args[1] for each in reads.call_args_list if each.args[1] != 0] == []
+        await teach(hall, [{"value": other, "readings": COLD}])
+        await until(lambda: schema_of(hall), within_s=5)
 
 
 async def test_under_privacy_the_own_model_comes_long_before_the_definition(

@@ -48,18 +48,28 @@ class Provisional:
     def _answer(self, rows: Sequence[Mapping[str, object]]) -> list[Cell]:
         changes, guesser = self._known
         if changes != (present := self._store.count_changes()):
-            stored = [result for part in self._store.read_parts(WINDOW) for result in part]
-            lessons = [x for x in stored if x.readings and x.values[0] is not None]
-            lessons.sort(key=lambda lesson: lesson.lesson_s)
-            guesser = _Guesser(lessons, has_classes=self._has_classes) if lessons else None
+            only_label = None if guesser is None else guesser.only_label
+            if only_label is None or not self._store.has_only_label(only_label, changes):
+                guesser = self._fit()
             self._known = present, guesser
         return [None] * len(rows) if guesser is None else guesser.answer(rows)
 
+    def _fit(self) -> "_Guesser | None":
+        stored = [result for part in self._store.read_parts(WINDOW) for result in part]
+        lessons = [x for x in stored if x.readings and x.values[0] is not None]
+        lessons.sort(key=lambda lesson: lesson.lesson_s)
+        return _Guesser(lessons, has_classes=self._has_classes) if lessons else None
+
 
 class _Guesser:
-    """The quick layer on a constant: the median value, or equal odds for all classes."""
+    """The quick layer on a constant: the median value, or equal odds for all classes.
+
+    only_label: that of all lessons, or None if they differ. More such lessons change no answer.
+    """
 
     def __init__(self, lessons: Sequence[Result], *, has_classes: bool) -> None:
+        distinct = {lesson.values[0] for lesson in lessons}
+        self.only_label = distinct.pop() if len(distinct) == 1 else None
         self._classes: list[str] = []
         values = [_number(lesson.values[0]) for lesson in lessons]
         if has_classes or any(map(math.isnan, values)):

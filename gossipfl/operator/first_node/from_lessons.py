@@ -1,12 +1,14 @@
 """Defines a model from the first lessons, and again as they multiply."""
 
 import json
+from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
+from pathlib import Path
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import read_present, write_private
@@ -14,7 +16,7 @@ from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.quality.sizes import widened
-from gossipfl.data.results.matching import Result
+from gossipfl.data.results.matching import Cell, Result
 from gossipfl.data.transforms.pieces import even_knots, usual_pieces
 from gossipfl.errors import DataError, StateError, TooFewRows
 from gossipfl.node.device import Device
@@ -32,11 +34,13 @@ from gossipfl.sources.lessons.calls.rows import (
     further_inputs,
     headings_of,
 )
-from gossipfl.sources.lessons.results.store import read_lessons
+from gossipfl.sources.lessons.results.store import ResultStore, open_lessons, read_lessons
 
 # Scales are measured again when the lessons have grown by this factor, until there are this many.
 GROWTH: Final = 3
 SETTLED_LESSONS: Final = 1000
+# A failed definition is tried again when lessons with the usual label have added this share.
+RETRY_SHARE: Final = 0.05
 # Lessons for the first definition under secure aggregation, whose scales cannot be measured again.
 PROTECTED_LESSONS_MIN: Final = 60
 # Fewer lessons do not show where the pieces of a column belong.
@@ -47,6 +51,28 @@ NARROW: Final = 1.5
 MEASURED: Final = "measured-lessons.json"
 SAMPLE: Final = "sample-of-lessons.csv"
 MEASURED_BYTES_MAX: Final = 2**20
+
+
+@frozen
+class _Failure:
+    """An attempt to define a model. A healthy machine can teach "ok" for months before one works.
+
+    terms: what it depended on besides the lessons.  count, changes: those of the store.
+    label: the most frequent one of the lessons.
+    """
+
+    reason: str
+    terms: object
+    count: int
+    changes: int
+    label: Cell
+
+    def repeats(self, terms: object, count: int, store: ResultStore) -> bool:
+        """Whether the store has only got a few more lessons with the usual label."""
+        is_similar = self.count <= count < self.count + max(1, int(RETRY_SHARE * self.count))
+        if terms != self.terms or not is_similar:
+            return False
+        return store.has_only_label(self.label, self.changes)
 
 
 class LessonModels:
@@ -62,6 +88,7 @@ class LessonModels:
         self._path = device.home.path / MEASURED
         self.measured = 0
         self._options = ""
+        self._failure: _Failure | None = None
         with suppress(ValueError, TypeError, StateError):
             cluster, count, options = json.loads(read_present(self._path, MEASURED_BYTES_MAX))
             if cluster == self._cluster:
@@ -79,8 +106,10 @@ class LessonModels:
         return not any(find_name(target, names) for target in task.options["target"])
 
     def _read(self, task: Task, machine: str, newest: int) -> tuple[list[Result], int]:
-        path = lessons_path(self._device.config.state, machine, task.options["target"])
-        return read_lessons(path, newest)
+        return read_lessons(self._path_of(task, machine), newest)
+
+    def _path_of(self, task: Task, machine: str) -> Path:
+        return lessons_path(self._device.config.state, machine, task.options["target"])
 
     def _find_fullest(self, task: Task) -> tuple[str, int]:
         """The machine with the most lessons, and their number."""
@@ -108,10 +137,20 @@ class LessonModels:
             if present is None:
                 raise TooFewRows(f"a first model needs {due} lessons from the call `learn`")
             return task
+        terms = _encode(task), machine, tuple(classes)
+        with closing(open_lessons(self._path_of(task, machine), writes=False)) as store:
+            if self._failure is not None and self._failure.repeats(terms, count, store):
+                raise TooFewRows(self._failure.reason)
+            changes = store.count_changes()
         lessons, count = self._read(task, machine, ROWS_MAX)
         if present is not None:  # a failure is not repeated with each lesson
             self._note(task, count)
-        fresh = self._derive(task, machine, lessons, classes)
+        try:
+            fresh = self._derive(task, machine, lessons, classes)
+        except TooFewRows as error:
+            self._failure = _Failure(str(error), terms, count, changes, _usual_label(lessons))
+            raise
+        self._failure = None
         self._note(task, count)
         if isinstance(present, Manifest) and not definitions.is_alone:
             fresh = _with_wider_targets(present, fresh)
@@ -170,6 +209,11 @@ class LessonModels:
             path.unlink(missing_ok=True)
         assert isinstance(made.manifest, Manifest)
         return made.manifest if len(lessons) >= KNOTS_LESSONS else _with_even_knots(made.manifest)
+
+
+def _usual_label(lessons: Sequence[Result]) -> Cell:
+    counts = Counter(lesson.values[0] for lesson in lessons)
+    return max(counts, key=counts.__getitem__, default=None)
 
 
 def _encode(task: Task) -> str:

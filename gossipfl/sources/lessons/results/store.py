@@ -20,6 +20,7 @@ from gossipfl.sources.lessons.results.encoding import (
     decode_label,
     decode_text,
     encode_text,
+    pack,
 )
 from gossipfl.sources.lessons.results.lot_index import LotIndex
 from gossipfl.sources.lessons.results.names import spread_copies
@@ -202,6 +203,14 @@ class ResultStore:
         """The first two different ones among the first values of all results."""
         query = "SELECT DISTINCT label FROM results WHERE label IS NOT NULL ORDER BY number LIMIT 2"
         return [decode_label(label) for (label,) in self._query(query)]
+
+    def has_only_label(self, label: Cell, after: int) -> bool:
+        """Whether each change after this result of `count_changes` is a result with this label."""
+        if not self._connection.exists:
+            return True
+        query = "SELECT 1 FROM results WHERE number > ? AND label IS NOT ? LIMIT 1"
+        with self._connection.reading() as db:
+            return db.execute(query, (after, pack(label))).fetchone() is None
 
     def read_requests(self) -> list[Result]:
         """Those that wait for their result, the newest last."""
