@@ -237,7 +237,7 @@ def joined(source: str, tables: Sequence[Table]) -> Table:
             and conversion(part.measured_in, column.measured_in) is not None
         ]
         if len(found) == len(tables):
-            columns.append(_behind(found))
+            columns.append(joined_column(found))
             units = dict.fromkeys(part.measured_in for part in found)
             if "" in units and len(units) > 1:
                 named = next(filter(None, units))
@@ -278,7 +278,7 @@ def _like(column: Column, first: Column) -> Values:
     return column.numbers() * change[0] + change[1] - first.offset
 
 
-def _behind(columns: Sequence[Column]) -> Column:
+def joined_column(columns: Sequence[Column]) -> Column:
     """Several columns as one."""
     first = columns[0]
     if first.kind == "words":

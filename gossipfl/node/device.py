@@ -14,6 +14,7 @@ from gossipfl.cluster.draft import CHIP_OFFER, Draft
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.common.systems.memory import return_unused
 from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
+from gossipfl.data.readers.shared_parses import release_parses
 from gossipfl.errors import ConfigError, GossipFLError, Untrusted
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.jobs import defined
@@ -61,7 +62,8 @@ from gossipfl.transports.web.transport import WebTransport
 
 # Seconds in which the reply to an owner's answer leaves, before the node stops.
 REPLY_S = 0.2
-# Seconds after the start of an agent until nothing refers to the former one.
+# Seconds after the start of an agent until it has read its files, and nothing refers to the
+# former one.
 TIDY_S = 10.0
 
 
@@ -466,4 +468,5 @@ def take_join_file(state: Path, join_file: Path) -> None:
 async def _return_unused_soon() -> None:
     """A former agent and its rows are a cycle, which a quiet node would not find for hours."""
     await trio.sleep(TIDY_S)
+    release_parses()
     return_unused()

@@ -24,6 +24,7 @@ from gossipfl.data.readers.text.appended import (
 from gossipfl.data.readers.text.encoding import scan_file
 from gossipfl.data.readers.text.layout import HEAD_LINES
 from gossipfl.data.readers.text.reader import LineReader, begin_text
+from gossipfl.data.readers.text.reuse import is_parsed
 from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
@@ -35,6 +36,7 @@ HEAD_BYTES: Final = 2**16
 HISTORY_BYTES: Final = 32 * 2**20
 # Bytes of one such part, and the lines before it that are read again for comparison.
 PART_BYTES: Final = 2**19
+PART_ROWS: Final = 2**15  # instead, if the file is parsed already
 EARLIER_LINES = 30
 EARLIER_BYTES = 2**14
 # Attempts to read the lines around invalid ones, in one part.
@@ -132,7 +134,7 @@ class Cursor:
         if self.reader is None or (not self.knows_layout and start < HEAD_BYTES):
             is_export = not start and is_still(status.st_mtime_ns, now_s)  # may lack its last end
             try:
-                yield from map(convert, self._enter(query, status.st_size if is_export else end))
+                yield from self._read_first(query, convert, status.st_size if is_export else end)
             except DataError:
                 if self.reader is None:
                     self.mark = Mark()  # so that it is read whole when it is corrected
@@ -161,6 +163,41 @@ class Cursor:
         self.reader = reader
         self.knows_types = not any(each.missing.all() for each in table.columns)
         return Rows(table, first_line, self.is_log, is_start=True)
+
+    def _read_first(self, query: Query, convert: Callable[[Rows], T], end: int) -> Iterator[T]:
+        """The first rows, or the whole history if another reader has parsed it."""
+        is_long = not self.mark.size and end > 2 * HEAD_BYTES
+        if not (is_long and is_parsed(self.path, query.given.encoding, end)):
+            yield from map(convert, self._enter(query, end))
+            return
+        table, reader = begin_text(self.path, query.selection, query.given, size=end)
+        first = table.take(slice(len(table) * HEAD_BYTES // end + 1))
+        is_whole = is_reversed(first)
+        rows = self._begin(query, table if is_whole else first, reader, end)
+        self.seek(self.mark.size)  # a line without its end is read again when it has one
+        if is_whole:
+            yield convert(rows)
+            return
+        oldest = len(table) * max(0, end - HISTORY_BYTES) // end
+        for start in range(oldest, len(table), PART_ROWS):
+            stop = min(start + PART_ROWS, len(table))
+            yield from self._convert_part(table, range(start, stop), convert)
+
+    def _convert_part(self, table: Table, part: range, convert: Callable[[Rows], T]) -> Iterator[T]:
+        """Like `_read_part`, for these rows of a table."""
+        waiting = [(max(0, part.start - EARLIER_LINES), part)]
+        for _ in range(ATTEMPTS_MAX):
+            if not waiting:
+                return
+            earliest, part = waiting.pop()
+            own = table.take(slice(earliest, part.stop))
+            try:
+                yield convert(Rows(own, int(table.lines[part.start]), self.is_log))
+            except DataError:
+                if earliest < part.start:
+                    waiting.append((part.start, part))
+                elif half := len(part) // 2:
+                    waiting += [(each.start, each) for each in (part[half:], part[:half])]
 
     def _enter(self, query: Query, end: int) -> Iterator[Rows]:
         """Read the first rows, or all up to `end` if later ones need more than their layout."""

@@ -20,6 +20,7 @@ from gossipfl.data.datasets.devices import (
 )
 from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema_inference.fleet_table import PARTIAL
@@ -106,6 +107,7 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
     return Fleet(manifest, spec, holdouts, left_out, notes)
 
 
+@parsing_once()
 def read_whole_devices(
     data: Named, column: str | None, spec: TrainSpec
 ) -> tuple[Manifest, list[DeviceRows], list[str]]:

@@ -9,6 +9,7 @@ from attrs import frozen
 
 from gossipfl.common.listing import first_names
 from gossipfl.common.options import options_of, read_options
+from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.errors import ConfigError
 from gossipfl.lab.replay.cluster import replay
 from gossipfl.lab.replay.findings import MachineFindings
@@ -53,6 +54,7 @@ class Replayed:
         write_whole(path, lambda file: file.write_text(page, "utf-8", "replace"))
 
 
+@parsing_once()
 def replay_logs(
     paths: Sequence[Path],
     options: Mapping[str, Any],

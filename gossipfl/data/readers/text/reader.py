@@ -4,6 +4,7 @@ import csv
 import itertools
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -39,6 +40,7 @@ from gossipfl.data.readers.text.records import (
     find_reader,
 )
 from gossipfl.data.readers.text.remarks import is_remark
+from gossipfl.data.readers.text.reuse import Parsed, parse_once, parsed_names
 from gossipfl.data.readers.text.row_filter import find_filter
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
 from gossipfl.data.readers.text.siblings import find_siblings, note_sibling
@@ -114,9 +116,12 @@ class LineReader:
 
         quoted: whether there can be quotes.  ended: whether the last line has a line end.
         """
-        given = self.given
+        return self.finish(self.parse(lines, rows, quoted=quoted, ended=ended))
+
+    def parse(self, lines: Iterator[str], rows: int, *, quoted: bool, ended: bool = True) -> Parsed:
+        """The first step of `read`."""
         layout = self.layout
-        builder = Builder(self.source, layout, self.wanted, rows, given.date_order, self.rows)
+        builder = Builder(self.source, layout, self.wanted, rows, self.given.date_order, self.rows)
         intact = IntactLines(lines, None if ended or self.records else layout.separator)
         lines = iter(intact)
         if self.records is not None:
@@ -133,10 +138,20 @@ class LineReader:
         if intact.is_cut:
             builder.note_broken(line, 0)
             line += 1
-        table = self.table(*builder.finish(ended=ended))
+        return Parsed(*builder.finish(ended=ended), line)
+
+    def parse_after(self, earlier: Parsed, wanted: Sequence[Wanted], lines: list[str]) -> Parsed:
+        """These columns of the complete lines that follow the earlier ones."""
+        reader = attrs.evolve(self, wanted=wanted, line=earlier.next_line, rows=len(earlier.lines))
+        return reader.parse(iter(lines), len(lines), quoted=any('"' in line for line in lines))
+
+    def finish(self, parsed: Parsed) -> tuple[Table, "LineReader"]:
+        """The second step of `read`."""
+        table = self.table(parsed.columns, parsed.lines, parsed.notes)
         orders = (c.day_first for c in table.columns if c.day_first is not None)
-        given = attrs.evolve(given, day_first=next(orders, given.day_first))
-        return table, attrs.evolve(self, given=given, line=line, rows=self.rows + len(table))
+        given = attrs.evolve(self.given, day_first=next(orders, self.given.day_first))
+        rows = self.rows + len(table)
+        return table, attrs.evolve(self, given=given, line=parsed.next_line, rows=rows)
 
     def _records(self, lines: Iterable[str], first: int, builder: Builder) -> Numbered:
         """The builder counts the messages below the heading."""
@@ -331,7 +346,7 @@ def _open(
         )
         sample = [row for row in first if is_row(row, layout.names) and not is_remark(row, layout)]
         return _Text(file, layout, sample)
-    names = all_names(_records(file, reader), str(path))
+    names = parsed_names(file, reader) or all_names(_records(file, reader), str(path))
     if not names:
         raise DataError(f"{path}: no line has values with names; write a table with a header")
     # A document can only be read as a whole.
@@ -396,20 +411,26 @@ def _read(
         heading=text.heading,
         written_s=text.file.path.stat().st_mtime,
     )
-    is_simple = text.records is None and not layout.where
-    plain = read_plain(file, layout, reader.wanted) if is_simple else None
-    if plain is not None:
-        lines = np.arange(layout.first, layout.first + len(plain[0]))
-        table = reader.table(plain, lines)
-        reader = attrs.evolve(reader, line=layout.first + len(lines), rows=len(lines))
-    else:
-        with file.open() as handle:
-            table, reader = reader.read(handle, text.rows, quoted=file.quoted, ended=file.ended)
+    plan_all = partial(plan, present, sample, attrs.evolve(selection, names=None), words, source)
+    table, reader = reader.finish(parse_once(file, reader, partial(_parse, text, reader), plan_all))
     doubts = [file.doubt] if file.doubt else []
     doubts += [Doubt(f"a file has no column {own}, so {x} is read") for x, own in former.items()]
     written = "" if text.records else layout.describe(file.encoding)
     notes = (*layout.notes, *doubts, *table.notes)
     return attrs.evolve(table, notes=notes, written=written), reader
+
+
+def _parse(text: _Text, reader: LineReader, wanted: Sequence[Wanted]) -> Parsed:
+    reader = attrs.evolve(reader, wanted=wanted)
+    file = text.file
+    layout = reader.layout
+    is_simple = text.records is None and not layout.where
+    plain = read_plain(file, layout, reader.wanted) if is_simple else None
+    if plain is not None:
+        next_line = layout.first + len(plain[0])
+        return Parsed(plain, np.arange(layout.first, next_line), (), next_line)
+    with file.open() as handle:
+        return reader.parse(handle, text.rows, quoted=file.quoted, ended=file.ended)
 
 
 def with_whole(wanted: Sequence[Wanted], names: Collection[str]) -> list[Wanted]:
