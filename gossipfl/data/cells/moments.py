@@ -73,6 +73,9 @@ STAMP: Final = re.compile(
 _WEEK: Final = re.compile(r"([1-9]\d{3})-?W(\d{2})(?:-?([1-7]))?", re.ASCII)
 _MONTH: Final = re.compile(rf"((?:19|20)\d\d)-(\d\d)|({_WORD})[ -]((?:19|20)\d\d)")
 
+# The start and the end of a part of a text.
+Span = tuple[int, int]
+
 
 @frozen
 class Parts:
@@ -96,6 +99,20 @@ def read_parts(text: str) -> Parts | None:
             return read(match)
     interval = _INTERVAL.fullmatch(text)
     return read_parts(interval[1]) if interval and is_time(interval[2]) else None
+
+
+def find_fields(text: str) -> tuple[Span, ...] | None:
+    """Where a usual date or time of day has its parts, or None for other texts.
+
+    These are the three parts of the date, the hour, minute, second and fraction, and the letter of
+    am or pm. Missing ones are empty. The result is the same for all texts that differ from this one
+    only in the values of digits.
+    """
+    if match := _DATED.fullmatch(text):
+        return tuple(map(match.span, (1, 3, 4, 5, 6, 7, 8, 9)))
+    if match := _CLOCKED.fullmatch(text):
+        return ((0, 0),) * 3 + tuple(map(match.span, range(1, 6)))
+    return None
 
 
 def are_stamps(cells: Sequence[str]) -> bool:

@@ -22,6 +22,8 @@ OFFSET_MIN: Final = 2.0**16
 # Number of distinct special cells in a block up to which a lookup table is used. Beyond it, each
 # cell is parsed.
 SPECIALS_MAX: Final = 8
+# This number of cells at the start of a block show how its numbers are written.
+FIRST_CELLS: Final = 1000
 # Longer cells are not numbers and are not matched against the patterns.
 LENGTH_MAX: Final = 400
 
@@ -215,8 +217,11 @@ class NumberParser:
 
     def parse(self, cells: Sequence[str]) -> NDArray[np.float64]:
         """f64[n], with NaN for cells without a number."""
-        self.bare = self.bare or next(filter(_BARE.fullmatch, cells[:1000]), "")
+        self.find_bare(cells)
         return self._parse(cells)
+
+    def find_bare(self, cells: Sequence[str]) -> None:
+        self.bare = self.bare or next(filter(_BARE.fullmatch, cells[:FIRST_CELLS]), "")
 
     def _parse(self, cells: Sequence[str]) -> NDArray[np.float64]:
         text = "\n".join(cells)
@@ -249,7 +254,7 @@ class NumberParser:
                     return
 
     def _parse_singly(self, cells: Sequence[str]) -> NDArray[np.float64]:
-        known = {cell: self._read(cell) for cell in set(cells)}
+        known = {cell: self._read(cell) for cell in dict.fromkeys(cells)}
         self.odd += sum(cell in self._odd_words for cell in cells)
         return np.array([known[cell] for cell in cells], np.float64)
 

@@ -7,21 +7,23 @@ seconds of the local clock, counted as if it were UTC.
 import math
 import re
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Final, Literal
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.arrays import Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.day_first import DayFirst
-from gossipfl.data.cells.moments import Parts, are_stamps, read_parts, zone_s
+from gossipfl.data.cells.moments import are_stamps, zone_s
+from gossipfl.data.cells.time_columns import Moments, read_moments
 from gossipfl.errors import DataError
 
 # Dates whose intervals vary this many times more than in another order are read in that one.
 UNEVEN: Final = 3.0
 
 Seconds = NDArray[np.float64]
+Dates = NDArray[np.int16]
 Order = Literal["ymd", "dmy", "mdy"]
 # Formats that NumPy parses, with a group for the time zone.
 _UNIFORM: Final = re.compile(
@@ -42,15 +44,14 @@ def parse_times(
     day_first: if unknown, it is derived from the dates. Raises DataError if
     the dates are ambiguous and the order matters.
     """
+    if not cells:
+        return np.empty(0), False
     fast = parse_uniform(cells)
     if fast is not None:
         return fast
-    known = {cell: read_parts(cell) for cell in set(cells)}
-    parts = [known[cell] for cell in cells]
-    found = [part for part in parts if part is not None]
-    order = _order(found, day_first, where)
-    seconds = [math.nan if part is None else _to_seconds(part, order) for part in parts]
-    return np.array(seconds), any(part.zone_s is not None for part in found)
+    moments = read_moments(cells)
+    order = _order(moments, day_first, where)
+    return _to_seconds(moments, order), bool(moments["has_zone"].any())
 
 
 def shown_order(cells: Sequence[str], seconds: Seconds) -> tuple[bool | None, str, bool]:
@@ -60,17 +61,18 @@ def shown_order(cells: Sequence[str], seconds: Seconds) -> tuple[bool | None, st
     can be in two months. Without such dates, the order is None.
     """
     step = 1 + len(cells) // 200
-    if are_stamps(cells[::step]):
+    if not cells or are_stamps(cells[::step]):
         return None, "", False
     days = np.unique(seconds[~np.isnan(seconds)] // DAY_S)
-    for place in range(0, len(cells), step):
-        part = read_parts(cells[place])
-        second = float(seconds[place])
-        if part and part.date and not part.named and not part.divider.startswith("."):
-            orders = _to_seconds(part, "dmy"), _to_seconds(part, "mdy")
-            if orders[0] != orders[1] and second in orders:
-                is_open = days.size == 1 and not any(map(math.isnan, orders))
-                return second == orders[0], cells[place].strip(), is_open
+    sample = read_moments(cells[::step])
+    day_first = _to_seconds(sample, "dmy")
+    month_first = _to_seconds(sample, "mdy")
+    is_day_first = seconds[::step] == day_first
+    is_either = is_day_first | (seconds[::step] == month_first)
+    can_differ = sample["has_date"] & ~sample["is_named"] & ~sample["is_dotted"]
+    for place in np.flatnonzero(can_differ & is_either & (day_first != month_first))[:1]:
+        is_open = days.size == 1 and not math.isnan(day_first[place] + month_first[place])
+        return bool(is_day_first[place]), cells[step * place].strip(), is_open
     return None, "", False
 
 
@@ -104,74 +106,76 @@ def parse_uniform(cells: Sequence[str]) -> tuple[Seconds, bool] | None:
     return seconds, bool(ending)
 
 
-def _order(parts: Sequence[Parts], day_first: DayFirst, where: str) -> Order:
+def _order(moments: Moments, day_first: DayFirst, where: str) -> Order:
     """The order of day, month and year."""
-    dates = {part.date for part in parts if part.date is not None and not part.named}
+    dates = moments["date"][moments["has_date"] & ~moments["is_named"]]
     known: tuple[Order, ...] = ("dmy", "mdy", "ymd")
-    orders = [order for order in known if all(_is_date(date, order) for date in dates)]
-    if not dates or len(orders) < 2:
-        return orders[0] if orders and dates else "ymd"
-    is_dotted = any(part.divider.startswith(".") for part in parts) and "dmy" in orders
+    orders = [order for order in known if _are_dates(dates, order)]
+    if not len(dates) or len(orders) < 2:
+        return orders[0] if orders and len(dates) else "ymd"
+    is_dotted = moments["is_dotted"].any() and "dmy" in orders
     first = True if is_dotted else day_first.earlier
     first = first if day_first.option is None else day_first.option
     if first is not None and {"dmy", "mdy"} <= set(orders):
         return "dmy" if first else "mdy"
     if is_dotted:
         return "dmy"
-    return _most_regular(parts, orders, where)
+    return _most_regular(moments[moments["is_time"]], orders, where)
 
 
-def _is_date(date: tuple[int, int, int], order: Order) -> bool:
-    year, month, day = _arranged(date, order)
-    return 1 <= month <= 12 and 1 <= day <= 31 and (year < 100 or year > 1900)
+def _are_dates(dates: Dates, order: Order) -> bool:
+    year, month, day = _arranged(dates, order)
+    return bool((_are_days(month, day) & ((year < 100) | (year > 1900))).all())
 
 
-def _arranged(date: tuple[int, int, int], order: Order) -> tuple[int, int, int]:
-    """(year, month, day)."""
-    first, second, third = date
+def _are_days(month: Dates, day: Dates) -> Mask:
+    return (month >= 1) & (month <= 12) & (day >= 1) & (day <= 31)
+
+
+def _arranged(dates: Dates, order: Order) -> tuple[Dates, Dates, Dates]:
+    """(years, months, days) of dates [..., 3]."""
+    first, second, third = dates.T
     if order == "ymd":
         return first, second, third
     return (third, second, first) if order == "dmy" else (third, first, second)
 
 
-def _most_regular(parts: Sequence[Parts], orders: Sequence[Order], where: str) -> Order:
+def _most_regular(moments: Moments, orders: Sequence[Order], where: str) -> Order:
     """Of several possible orders, the one with the most regular times."""
     roughness = {}
     unevenness = {}
     for order in orders:
-        steps = np.abs(np.diff([_to_seconds(part, order) for part in parts]))
+        steps = np.abs(np.diff(_to_seconds(moments, order)))
         roughness[order] = float(steps.sum())
         moving = steps[steps > 0]
         unevenness[order] = float(moving.mean() / np.median(moving)) if moving.size else 1.0
     # The first days of successive months are also the first days of January, year by year.
     even = UNEVEN * min(unevenness.values())
     orders = [order for order in orders if unevenness[order] <= even]
-    first = parts[0].date or (0, 0, 0)
+    first = moments["date"][0]
     # All rows are of one day: the newest date is the most likely one.
-    best = min(orders, key=lambda order: (roughness[order], -_arranged(first, order)[0]))
+    best = min(orders, key=lambda order: (roughness[order], -int(_arranged(first, order)[0])))
     tied = [order for order in orders if roughness[order] == roughness[best]]
-    if len(tied) > 1 and len({part.date for part in parts}) > 1:
-        text = "/".join(map(str, parts[0].date or ()))
+    if len(tied) > 1 and (moments["date"] != first).any():
+        text = "/".join(map(str, first)) if moments["has_date"][0] else ""
         raise DataError(
             f"{where}: {text} can be a day in two months; say --day-first or --no-day-first"
         )
     return best
 
 
-def _to_seconds(part: Parts, order: Order) -> float:
-    if part.date is None:
-        return part.seconds
-    if part.named:
-        order = "ymd" if part.date[2] <= 31 < part.date[0] else "dmy"
-    year, month, day = _arranged(part.date, order)
-    if year < 100:
-        year += 2000 if year < 70 else 1900
-    if not (1 <= month <= 12 and 1 <= day <= 31):
-        return math.nan
-    return (_days(year, month) + day - 1) * DAY_S + part.seconds - (part.zone_s or 0.0)
-
-
-@lru_cache(maxsize=4096)
-def _days(year: int, month: int) -> int:
-    """Days from 1970-01-01 to the first day of this month."""
-    return int(np.datetime64(f"{year:04d}-{month:02d}-01", "D").astype(np.int64))
+def _to_seconds(moments: Moments, order: Order) -> Seconds:
+    dates = moments["date"]
+    # Beside the name of a month, the numbers themselves show which one is the year.
+    begins_with_year = (dates[:, 2] <= 31) & (dates[:, 0] > 31)
+    named = np.where(begins_with_year, _arranged(dates, "ymd"), _arranged(dates, "dmy"))
+    arranged = np.where(moments["is_named"], named, _arranged(dates, order))
+    year, month, day = arranged.astype(np.int32)
+    year = np.where(year < 70, year + 2000, np.where(year < 100, year + 1900, year))
+    months = (12 * (year - 1970) + month - 1).astype("datetime64[M]")
+    days = months.astype("datetime64[D]").astype(np.float64) + (day - 1)
+    days[~_are_days(month, day)] = math.nan
+    days[~moments["has_date"]] = 0
+    seconds: Seconds = days * DAY_S + moments["seconds"] - moments["zone_s"]
+    seconds[~moments["is_time"]] = math.nan
+    return seconds

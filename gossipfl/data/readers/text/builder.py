@@ -1,35 +1,32 @@
 """Builds the columns of a table from blocks of lines.
 
-Most blocks are regular, and NumPy reads them at once. Others are read cell by cell.
+A block is split into columns, and each column is converted as a whole. Only the lines and cells
+that are odd go through the rules for single ones.
 """
 
-import csv
-import operator
-from collections.abc import Collection, Iterable, Sequence
-from itertools import compress
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final, Literal
 
 import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.cells.day_first import DayFirst
-from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, SwitchParser
+from gossipfl.data.cells.numbers import NumberParser, SwitchParser
 from gossipfl.data.cells.wallclock import has_no_dates
-from gossipfl.data.cells.words import clean_text
 from gossipfl.data.known_format import Doubt
-from gossipfl.data.readers.text.collectors import Collector, Counts, Numbers, Times, Words
-from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_blanks, split_plainly
+from gossipfl.data.readers.text.collectors import Collector, Counts, Numbers, Parsed, Times, Words
+from gossipfl.data.readers.text.grids import Grid, TextGrid
+from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.readers.text.remarks import is_remark
-from gossipfl.data.readers.text.sections import NAMES_MAX, HeaderChanged, names_in
-from gossipfl.data.readers.text.unit_line import clear_units_in, units_in
+from gossipfl.data.readers.text.screening import Screen, is_row
+from gossipfl.data.readers.text.splitting import Rows, StrayQuote, split_block, split_without_quotes
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
 # "counts" are numbers that stand for times, such as seconds since 1970.
 Kind = Literal["numbers", "counts", "times", "words"]
-WORD_LENGTH: Final = 48  # longer cells are read one by one
-FIELDS_MAX: Final = 1000  # with more cells per row, NumPy is very slow, unless all are numbers
 # Up to this share of rows with another width are accidents of a logger. Beyond it, the layout is
 # wrong.
 BROKEN_SHARE: Final = 0.1
@@ -83,12 +80,20 @@ class Builder:
         self._wanted = wanted
         self._day_first = day_first
         self._earlier = earlier
-        names = [name for name in layout.names if name and len(layout.names) <= NAMES_MAX]
-        self._titles = frozenset([*names, *(f" {name}" for name in names)])
+        self._screen = Screen(layout)
         beside = [each.place for each in wanted if each.kind == "numbers" and not each.apart]
         lanes = {place: lane for lane, place in enumerate(beside)}
         self._matrix = np.empty((max(rows, 16), len(beside)), np.float32)
         self._collectors = [self._collector(each, lanes.get(each.place)) for each in wanted]
+        pairs = [(w.place, each) for w, each in zip(wanted, self._collectors, strict=True)]
+        self._textual = [(p, each) for p, each in pairs if isinstance(each, Words | Times)]
+        numerical = [(p, each) for p, each in pairs if isinstance(each, Numbers | Counts)]
+        # Those of the matrix come first.
+        self._numerical = sorted(numerical, key=lambda pair: pair[0] not in lanes)
+        self._number_places = [place for place, _ in self._numerical]
+        # For which of them plain numbers go into the matrix unchanged, and which had one but 0.
+        self._is_direct = np.zeros(len(numerical), np.bool_)
+        self._has_reading = np.zeros(len(numerical), np.bool_)
         self._lines: list[NDArray[np.int32]] = []
         self._count = 0
 
@@ -103,180 +108,101 @@ class Builder:
         parser = (SwitchParser if wanted.can_switch else NumberParser)(self._layout.decimal)
         return Numbers(lane, parser, offset, wanted.exact, wanted.whole)
 
-    def add_lines(self, lines: list[str], number: int, *, quoted: bool) -> None:
-        """Add a block of lines.  number: line number of the first.
-
-        Raises csv.Error if a quoted cell continues after the block, and HeaderChanged.
-        """
-        separator = self._layout.separator
-        # NumPy would keep a quote that follows a blank.
-        has_padded_quotes = quoted and separator != " " and f'{separator} "' in "".join(lines)
-        is_simple = self._layout.decimal == "." and not (self._layout.where or has_padded_quotes)
-        block = self._at_once(lines, quoted) if is_simple else None
-        if block is not None:
-            self._behind = 0
-            is_plain = block.dtype.names is None
-            columns = [
-                block[:, wanted.place] if is_plain else block[str(wanted.place)]
-                for wanted in self._wanted
-            ]
-            self.add_columns(np.arange(number, number + len(lines)), columns)
-        elif quoted and separator == " ":
-            self.add_rows(range(number, number + len(lines)), list(map(split_blanks, lines)))
-        elif quoted:
-            reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
-            numbers = []
-            rows = []
-            for cells in reader:
-                numbers.append(number + reader.line_num - 1)
-                rows.append(cells)
-            self._check_headers(rows)
-            self.add_rows(numbers, rows)
+    def add_lines(
+        self, lines: list[str], following: Iterator[str], number: int, *, quoted: bool
+    ) -> None:
+        """Add a block of lines; see `split_block`. Raises HeaderChanged."""
+        try:
+            rows = split_block(lines, following, number, self._layout, quoted=quoted)
+        except StrayQuote:
+            rows = split_without_quotes(lines, number, self._layout.separator)
+            self._add_split(rows, may_have_headers=False)
         else:
-            cut = split_plainly(lines, separator)
-            if self._layout.width == 1:  # an empty cell would have quotes
-                cut = [list(filter(None, cells)) for cells in cut]
-            self._check_headers(cut)
-            self.add_rows(range(number, number + len(lines)), cut)
+            self._add_split(rows, may_have_headers=True)
+
+    def add_rows(self, numbers: Sequence[int], rows: Sequence[Cells]) -> None:
+        """Add rows of any width, with their line numbers."""
+        self._add_split(Rows.of(numbers, rows), may_have_headers=False)
 
     def add_columns(self, numbers: NDArray[np.int64], columns: Iterable[Any]) -> None:
         """Add the cells of each wanted column, as texts or as numbers f64[n]."""
         self._note_lines(numbers)
         for cells, collector in zip(columns, self._collectors, strict=True):
-            self._put(collector, cells)
+            self._put(collector, cells, slice(self._count, self._count + len(numbers)))
         self._count += len(numbers)
 
-    def _check_headers(self, rows: Sequence[Cells]) -> None:
-        """Raises HeaderChanged if a line names the columns in another way, or has other units."""
-        names = self._layout.names
-        units = self._layout.units
-        # A repeated header can have ended the previous block.
-        may_have_units = bool(units)
-        has_titles = not all(map(self._titles.isdisjoint, rows))
-        above: Cells = []
-        for cells in rows if has_titles else rows[:1]:
-            found = names_in(cells, names) if has_titles else ()
-            if found not in ((), names):
-                raise HeaderChanged
-            if units and found and clear_units_in(above, names) not in ((), units):
-                raise HeaderChanged
-            above = cells
-            if may_have_units and not found and units_in(cells, names) not in ((), units):
-                raise HeaderChanged
-            may_have_units = bool(found) and not self._layout.has_only_words
+    def _add_split(self, rows: Rows, *, may_have_headers: bool) -> None:
+        screen = self._screen
+        columns = rows.columns(self._layout.width)
+        is_suspect = screen.suspects(rows, columns)
+        if may_have_headers:
+            screen.check_headers(rows, is_suspect)
+        are_full = (rows.widths == self._layout.width).all()
+        if are_full and screen.are_regular(rows.lists(np.flatnonzero(is_suspect))):
+            is_suspect[:] = False
+        else:
+            is_suspect |= screen.may_be_remarks(columns)
+        suspects = rows.lists(np.flatnonzero(is_suspect))
+        self.add_grid(rows.lines, TextGrid(columns), is_suspect, suspects)
 
-    def _at_once(self, lines: list[str], quoted: bool) -> NDArray[Any] | None:
-        """All cells of a block, or None if any cell needs special treatment."""
-        if is_blank(lines[0]):  # NumPy warns about blocks that begin with a blank line
-            return None
-        kinds = {e.place: "words" if e.whole else e.kind for e in self._wanted}
-        formats = {None: "U1", "numbers": "f8", "counts": "f8"}
-        fields = [
-            (str(place), formats.get(kinds.get(place), f"U{WORD_LENGTH}"))
-            for place in range(self._layout.width)
-        ]
-        plain = all(form == "f8" for _, form in fields)
-        if not plain and len(fields) > FIELDS_MAX:
-            return None
-        try:
-            block: NDArray[Any] = np.loadtxt(
-                lines,
-                np.float64 if plain else np.dtype(fields),
-                comments=None,
-                delimiter=None if self._layout.separator == " " else self._layout.separator,
-                quotechar='"' if quoted else None,
-                ndmin=2 if plain else 1,
-            )
-        except ValueError:
-            return None
-        if len(block) != len(lines) or (plain and block.shape[1] != self._layout.width):
-            return None
-        texts = [name for name, form in fields if form == f"U{WORD_LENGTH}"]
-        if any((np.strings.str_len(block[name]) == WORD_LENGTH).any() for name in texts):
-            return None
-        # Columns of numbers refuse a repeated header. Without any, it would become a row.
-        if texts and not any(form == "f8" for _, form in fields):
-            titles = [self._layout.names[int(texts[-1])], *self._titles]
-            if np.isin(block[texts[-1]], titles).any():
-                return None
-        return block
+    def add_grid(
+        self, numbers: IndexArray, grid: Grid, is_suspect: Mask, suspects: Sequence[Cells]
+    ) -> None:
+        """Add a block with its line numbers.
 
-    def add_rows(self, numbers: Sequence[int], rows: Sequence[Cells]) -> None:
-        if not self._are_regular(rows):
-            kept = []
-            for number, cells in zip(numbers, rows, strict=True):
-                if row := self._mended(cells, number):
-                    kept.append((number, row))
-                    self._behind = 0
-            numbers = [number for number, _ in kept]
-            rows = [row for _, row in kept]
-        elif rows:
-            self._behind = 0
-        if self._layout.where:
-            is_kept = list(map(self._layout.where.keeps, rows))
-            numbers = list(compress(numbers, is_kept))
-            rows = list(compress(rows, is_kept))
-        if not rows:
-            return
-        self._note_lines(np.array(numbers, np.int64))
-        beside = self._put_beside(rows)
-        columns = list(zip(*rows, strict=True))
-        for wanted, collector in zip(self._wanted, self._collectors, strict=True):
-            if collector not in beside:
-                self._put(collector, columns[wanted.place])
-        self._count += len(rows)
-
-    def _put_beside(self, rows: Sequence[Cells]) -> Collection["Collector"]:
-        """Add all adjacent numbers of long rows at once. Returns the columns that are complete.
-
-        One column at a time would take minutes. If any cell needs special treatment, no column is
-        complete.
+        is_suspect: which lines can be something else than a row.  suspects: their cells.
         """
-        is_plain = self._layout.decimal == "." and not any(each.whole for each in self._wanted)
-        if self._matrix.shape[1] <= FIELDS_MAX or not is_plain:
-            return ()
-        numbers = {
-            c: None for c in self._collectors if isinstance(c, Numbers) and c.lane is not None
-        }
-        pairs = zip(self._wanted, self._collectors, strict=True)
-        pick = operator.itemgetter(*(wanted.place for wanted, each in pairs if each in numbers))
-        try:
-            block = np.array([[*map(float, pick(cells))] for cells in rows])
-        except ValueError:
-            return ()
-        plain = np.abs(block).max() < OFFSET_MIN and not any("_" in "".join(row) for row in rows)
-        if not plain or any(each.offset for each in numbers):
-            return ()
-        self._matrix[self._count : self._count + len(rows)] = block
-        for each in numbers:
-            each.offset = 0.0
-        return numbers
+        is_kept = ~is_suspect
+        previous = -1
+        for place, cells in zip(np.flatnonzero(is_suspect).tolist(), suspects, strict=True):
+            if place > previous + 1:  # there are rows between them
+                self._behind = 0
+            previous = place
+            if self._is_row(cells, int(numbers[place])):
+                is_kept[place] = True
+                self._behind = 0
+        if len(numbers) > previous + 1:
+            self._behind = 0
+        is_kept &= self._layout.where.keeps_all(grid.texts, len(numbers))
+        if not is_kept.any():
+            return
+        if not is_kept.all():
+            numbers = numbers[is_kept]
+            grid = grid.take(is_kept)
+        self._note_lines(numbers)
+        self._put_numbers(grid, slice(self._count, self._count + len(numbers)))
+        for place, collector in self._textual:
+            collector.put(grid.texts(place))
+        self._count += len(numbers)
 
-    def _are_regular(self, rows: Sequence[Cells]) -> bool:
-        """Whether all rows have full width, and none is blank, a message or a repeated header."""
-        width = self._layout.width
-        name = self._layout.names[-1]
-        if not all(map(width.__eq__, map(len, rows))):
-            return False
-        worded = (cells for cells in rows if not cells[0][:1].isdigit())
-        if any(is_remark(cells, self._layout) for cells in worded):
-            return False
-        return all(map(any, rows)) and not any(cells[-1] == name for cells in rows)
+    def _put_numbers(self, grid: Grid, rows: slice) -> None:
+        """All columns are converted together, because a table can have very many of them."""
+        decimal = self._layout.decimal
+        values, is_odd = grid.numbers(self._number_places, decimal)
+        self._matrix[rows] = values[: self._matrix.shape[1]].T
+        has_reading = (np.abs(values) > 0).any(axis=1)
+        is_first_reading = has_reading & ~self._has_reading
+        self._has_reading |= has_reading
+        for index in np.flatnonzero(is_odd.any(axis=1) | is_first_reading | ~self._is_direct):
+            place, collector = self._numerical[index]
+            parsed = Parsed(grid, place, decimal, values[index], is_odd[index])
+            self._put(collector, parsed, rows)
+            self._is_direct[index] = isinstance(collector, Numbers) and collector.is_direct(decimal)
 
-    def _mended(self, cells: Cells, number: int) -> Cells:
-        """A row with full width, or [] for blank lines, repeated headers, messages and damage."""
+    def _is_row(self, cells: Cells, number: int) -> bool:
+        """False for blank lines, repeated headers, messages and damage, which are counted."""
         if not any(cell.strip(" \r\n\0") for cell in cells):
-            return cells if self._layout.every_row and len(cells) == self._layout.width else []
+            return self._layout.every_row and len(cells) == self._layout.width
         row = self._layout.fit(cells)
         if row is not None and not is_row(row, self._layout.names):
-            return []
+            return False
         if is_remark(row or cells, self._layout):
             self.note_remark(number)
             self._behind += 1
-            return []
+            return False
         if row is None:
             self.note_broken(number, len(cells))
-        return row or []
+        return row is not None
 
     def note_remark(self, number: int) -> None:
         """Count a line as a message between the rows."""
@@ -292,17 +218,16 @@ class Builder:
     def _note_lines(self, lines: NDArray[np.int64]) -> None:
         self._lines.append(lines.astype(np.int32))  # needs half the memory; files have fewer lines
         needed = self._count + len(lines)
-        if needed > len(self._matrix) and self._matrix.shape[1]:
+        if needed > len(self._matrix):
             grown = np.empty((needed + needed // 3, self._matrix.shape[1]), np.float32)
             grown[: self._count] = self._matrix[: self._count]
             self._matrix = grown
 
-    def _put(self, collector: "Collector", cells: Any) -> None:
+    def _put(self, collector: "Collector", cells: Any, rows: slice) -> None:
         if isinstance(collector, Numbers):
             if isinstance(cells, np.ndarray) and cells.dtype.kind == "U":
                 cells = cells.tolist()
-            place = slice(self._count, self._count + len(cells))
-            lane = None if collector.lane is None else self._matrix[place, collector.lane]
+            lane = None if collector.lane is None else self._matrix[rows, collector.lane]
             collector.put(cells, lane)
         else:
             collector.put(cells)
@@ -353,15 +278,3 @@ class Builder:
             raise DataError(f"{self._source}, line {line}: {reason}")
         lines = "1 line is" if self.broken == 1 else f"{self.broken:,} lines are"
         return [f"{lines} damaged or of other columns, and left out; the first is line {line}"]
-
-
-def is_row(cells: Cells, names: Sequence[str]) -> bool:
-    """Whether the cells are a row and not a repeated header, which loggers write after a restart.
-
-    The first name is not compared, because a comment mark may have been removed from it.
-    """
-    if len(cells) != len(names):
-        return False
-    if not any(names) or cells[-1].strip() != names[-1]:
-        return True
-    return [clean_text(cell) for cell in cells[1:]] != list(names[1:])

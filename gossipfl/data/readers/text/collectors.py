@@ -5,16 +5,19 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 import numpy as np
-from attrs import define, field
+from attrs import define, field, frozen
 from numpy.typing import NDArray
 
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.counts import to_seconds
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.numbers import (
+    FIRST_CELLS,
     FLOAT32_MAX,
     OTHER_MARK,
+    Decimal,
     NumberParser,
     find_decimal,
     find_offset,
@@ -29,11 +32,38 @@ from gossipfl.data.cells.times import (
 )
 from gossipfl.data.cells.wallclock import are_daily
 from gossipfl.data.cells.words import clean_text, is_missing
+from gossipfl.data.readers.text.grids import Grid
 from gossipfl.data.table import Column
 
 WORDS_MAX: Final = 2**20
 # The first cells of a column show whether its unit is usual.
 UNIT_CELLS: Final = 100
+
+
+@frozen(eq=False)
+class Parsed:
+    """A column of a block, with its `plain_numbers` for this decimal mark."""
+
+    grid: Grid
+    place: int
+    decimal: Decimal
+    values: Float64Array
+    is_odd: Mask
+
+    def texts(self, most: int | None = None) -> list[str]:
+        """The first cells."""
+        return self.grid.texts(self.place, slice(most))
+
+    def completed(self, parser: NumberParser) -> Float64Array:
+        """The numbers of all cells."""
+        if parser.decimal != self.decimal:
+            return parser.parse(self.texts())
+        if not parser.bare:
+            parser.find_bare(self.texts(FIRST_CELLS))
+        if self.is_odd.any():
+            rows = np.flatnonzero(self.is_odd)
+            self.values[rows] = parser.parse(self.grid.texts(self.place, rows))
+        return self.values
 
 
 @define(eq=False)
@@ -54,9 +84,20 @@ class Numbers:
     is_unit_usual: bool = False
     blocks: list[NDArray[Any]] = field(factory=list)
 
+    def is_direct(self, decimal: Decimal) -> bool:
+        """Whether further plain numbers with this mark go into the matrix as they are."""
+        is_unchanged = self.offset == 0 and self.parser.decimal == decimal and not self.whole
+        return is_unchanged and self.lane is not None
+
     def put(self, cells: Any, lane: NDArray[np.float32] | None) -> None:
+        """cells: numbers f64[n], texts, or `Parsed`."""
         if isinstance(cells, np.ndarray):
             block = cells
+        elif isinstance(cells, Parsed):
+            may_have_commas = cells.decimal == "," or cells.is_odd.any()
+            if self.whole or (self.is_new and may_have_commas):
+                self._find_decimal(cells.texts())
+            block = cells.completed(self.parser)
         else:
             self._find_decimal(cells)
             block = self.parser.parse(cells)
@@ -76,8 +117,8 @@ class Numbers:
             if mark is not None:
                 parser.decimal = OTHER_MARK[mark]
                 self.whole = False
-        elif self.is_new and (parser.decimal == "," or any("," in cell for cell in cells[:1000])):
-            parser.decimal = find_decimal(cells[:1000]) or parser.decimal
+        elif self.is_new and (parser.decimal == "," or "," in "".join(cells[:FIRST_CELLS])):
+            parser.decimal = find_decimal(cells[:FIRST_CELLS]) or parser.decimal
         self.is_new = False
 
     def column(
@@ -100,8 +141,9 @@ class Numbers:
         )
 
 
-def _have_units(cells: Sequence[str], numbers: NDArray[Any]) -> bool:
+def _have_units(cells: Sequence[str] | Parsed, numbers: NDArray[Any]) -> bool:
     """Whether most of the first numbers are written with a unit."""
+    cells = cells.texts() if isinstance(cells, Parsed) else cells
     places = np.flatnonzero(np.isfinite(numbers))[:UNIT_CELLS]
     bare = sum(is_plain(str(cells[place]).replace(",", "")) for place in places)
     return 2 * bare < len(places)
@@ -143,6 +185,8 @@ class Counts:
     blocks: list[NDArray[np.float64]] = field(factory=list)
 
     def put(self, cells: Any) -> None:
+        if isinstance(cells, Parsed):
+            cells = cells.completed(self.parser)
         # A copy, because a view would keep all other columns of its block in memory.
         is_parsed = isinstance(cells, np.ndarray)
         self.blocks.append(cells.copy() if is_parsed else self.parser.parse(cells))

@@ -1,6 +1,5 @@
 """Reads a text file into a table."""
 
-import csv
 import itertools
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -24,12 +23,12 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NAMES_MAX, Doubt, KnownFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.blocks import in_blocks
-from gossipfl.data.readers.text.builder import Builder, Kind, Wanted, is_row
+from gossipfl.data.readers.text.builder import Builder, Kind, Wanted
 from gossipfl.data.readers.text.encoding import TextFile, scan_file
 from gossipfl.data.readers.text.header import find_layout
 from gossipfl.data.readers.text.kinds import ODD_SHARE, find_kinds
 from gossipfl.data.readers.text.label_files import with_label_file
-from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, head_lines, split, split_plainly
+from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, head_lines, split
 from gossipfl.data.readers.text.messages import MessageReader, find_messages
 from gossipfl.data.readers.text.monitor import MonitorRows, find_monitor_rows
 from gossipfl.data.readers.text.plain import read_plain
@@ -42,6 +41,7 @@ from gossipfl.data.readers.text.records import (
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.reuse import Parsed, parse_once, parsed_names
 from gossipfl.data.readers.text.row_filter import find_filter
+from gossipfl.data.readers.text.screening import is_row
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
 from gossipfl.data.readers.text.siblings import find_siblings, note_sibling
 from gossipfl.data.readers.text.torn import IntactLines
@@ -54,8 +54,6 @@ from gossipfl.errors import DataError
 
 # About the number of characters in the first lines that show how a file is written.
 HEAD_CHARS: Final = 8 * 2**20
-# Largest number of lines in a quoted cell.
-CELL_LINES_MAX: Final = 1000
 THOUSANDS: Final = "a mark before three digits separates thousands; --decimal says otherwise"
 
 
@@ -519,23 +517,6 @@ def _read_lines(
         next(handle, None)
         number += 1
     for lines in in_blocks(handle, layout.width, len):
-        for _ in range(CELL_LINES_MAX):
-            try:
-                builder.add_lines(lines, number, quoted=quoted)
-                break
-            except csv.Error:
-                more = next(handle, None)
-                if more is None:
-                    _add_singly(builder, lines, number, layout.separator)
-                    break
-                lines.append(more)
-        else:
-            _add_singly(builder, lines, number, layout.separator)
+        builder.add_lines(lines, handle, number, quoted=quoted)
         number += len(lines)
     return number
-
-
-def _add_singly(builder: Builder, lines: Sequence[str], number: int, separator: str) -> None:
-    """Add lines one by one, so that a stray quote affects only its own line."""
-    plain = [line.replace('"', "") for line in lines]
-    builder.add_rows(range(number, number + len(plain)), split_plainly(plain, separator))

@@ -20,7 +20,8 @@ NAMES_MAX: Final = 4096
 _TOPIC: Final = "topic"
 _PAYLOAD: Final = "payload."
 # The sign of a pair, which is no part of a time of day, or the slash of a topic.
-_SIGN: Final = re.compile(r"=|(?<!\d):|:(?!\d\d)|[^\W\dT] ?\d+:|[^\W\d]\S*/|/[^\W\d]")
+# A search for the slash from each letter on would take minutes in a header with 100,000 names.
+_SIGN: Final = re.compile(r"=|(?<!\d):|:(?!\d\d)|[^\W\dT] ?\d+:|[^\W\d](?:[^\s\w/]|\d)*+/|/[^\W\d]")
 _ONLY_NUMBERS: Final = re.compile(r"\s*-?\d[-+\d\s.,;:|/TZ]*")
 _WORD: Final = re.compile(r"[^\W\d](?<!\d[eET])")
 

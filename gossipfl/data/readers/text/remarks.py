@@ -50,8 +50,12 @@ def has_mostly_readings(cells: Cells) -> bool:
     return 2 * len(readings) > len(sample)
 
 
+def has_text(cell: str) -> bool:
+    return _TEXT.search(cell) is not None
+
+
 def _is_text(cell: str, layout: Layout) -> bool:
-    if not _TEXT.search(cell):
+    if not has_text(cell):
         return False
     cell = cell.strip()
     is_gap = is_missing(cell) and any(map(str.isalpha, cell))

@@ -1,10 +1,12 @@
 """Keeps the rows that `--where` names, such as those of one meter or one room."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
+import numpy as np
 from attrs import frozen
 
+from gossipfl.common.arrays import Mask
 from gossipfl.data.cells.words import Names, clean_text, unquoted
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import DataError, TooFewRows
@@ -23,6 +25,15 @@ class RowFilter:
 
     def keeps(self, cells: Sequence[str]) -> bool:
         return all(_key(cells[place]) in texts for place, _, texts in self.wanted)
+
+    def keeps_all(self, texts_of: Callable[[int], Sequence[str]], count: int) -> Mask:
+        """`keeps` for `count` rows.  texts_of: gives the cells of the column at a place."""
+        is_kept = np.ones(count, np.bool_)
+        for place, _, texts in self.wanted:
+            cells = texts_of(place)
+            allowed = {cell for cell in set(cells) if _key(cell) in texts}
+            is_kept &= np.fromiter(map(allowed.__contains__, cells), np.bool_, count)
+        return is_kept
 
     def no_rows(self, source: str, sample: Sequence[Sequence[str]]) -> TooFewRows:
         """The error for a file without such rows.  sample: its first rows."""

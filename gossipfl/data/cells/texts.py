@@ -1,0 +1,138 @@
+"""Holds many cells as ranges of one buffer, so that NumPy can work on all of them at once."""
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import numpy as np
+from attrs import frozen
+from numpy.typing import NDArray
+
+from gossipfl.common.arrays import Mask
+
+Bytes = NDArray[np.uint8]
+Places = NDArray[np.intp]
+
+# This number of bytes can be read from the start of any cell.
+PADDING: Final = 64
+# Python is faster than NumPy for fewer cells.
+CELLS_MIN: Final = 16
+LINE_END: Final = ord("\n")
+ZERO: Final = np.uint8(ord("0"))
+# Lone surrogates can come from JSON, and from the standard input.
+_ERRORS: Final = "surrogatepass"
+
+
+def encoded(text: str) -> Bytes:
+    """The buffer for a text, in UTF-8."""
+    return np.frombuffer(text.encode("utf-8", _ERRORS) + bytes(PADDING), np.uint8)
+
+
+def byte_set(members: bytes) -> Mask:
+    """bool[256], a lookup table for these bytes."""
+    table = np.zeros(256, np.bool_)
+    table[list(members)] = True
+    return table
+
+
+def are_digits(codes: Bytes) -> Mask:
+    return codes - ZERO < 10  # smaller codes wrap around
+
+
+@frozen(eq=False)
+class Texts:
+    """An array of cells, with any shape.
+
+    data: see `encoded`.  starts, ends: the range of each cell in it.
+    """
+
+    data: Bytes
+    starts: Places
+    ends: Places
+
+    @classmethod
+    def of(cls, cells: Sequence[str]) -> "Texts":
+        data = encoded("\n".join([*cells, ""]))
+        ends = np.flatnonzero(data == LINE_END)
+        if len(ends) > len(cells):  # some cells contain line ends
+            sizes = [len(cell.encode("utf-8", _ERRORS)) + 1 for cell in cells]
+            ends = np.cumsum(sizes, dtype=np.intp) - 1
+        return cls.between(data, ends)
+
+    @classmethod
+    def between(cls, data: Bytes, separators: Places) -> "Texts":
+        """The cells that end at these places of the buffer."""
+        starts = np.zeros_like(separators)
+        np.add(separators[:-1], 1, out=starts[1:])
+        return cls(data, starts, separators)
+
+    def __len__(self) -> int:
+        return len(self.starts)
+
+    def __getitem__(self, index: Any) -> "Texts":
+        """The cells that an index of NumPy selects."""
+        return Texts(self.data, self.starts[index], self.ends[index])
+
+    @property
+    def lengths(self) -> Places:
+        """In bytes."""
+        return self.ends - self.starts
+
+    def reshape(self, *shape: int) -> "Texts":
+        return Texts(self.data, self.starts.reshape(shape), self.ends.reshape(shape))
+
+    def transposed(self) -> "Texts":
+        return Texts(self.data, self.starts.T, self.ends.T)
+
+    def byte(self, place: int) -> Bytes:
+        """A byte of each cell. For shorter cells, it is one of the bytes that follow them."""
+        return self.data[place:].take(self.starts)
+
+    def last_byte(self) -> Bytes:
+        """For empty cells, it is the byte before them."""
+        return self.data.take(self.ends - 1)
+
+    def padded(self, width: int) -> Bytes:
+        """u8[n, width], the first bytes of each cell, followed by zeros.  width: up to PADDING."""
+        shape = len(self.data) - width + 1, width
+        windows = np.ndarray(shape, np.uint8, self.data, strides=(1, 1))
+        codes: Bytes = windows[self.starts]
+        codes *= np.tri(width + 1, width, -1, np.uint8).take(self.lengths, axis=0, mode="clip")
+        return codes
+
+    def without_leading_blanks(self) -> "Texts":
+        """Up to PADDING blanks are removed from each cell."""
+        starts = self.starts
+        for _ in range(PADDING):
+            is_blank = self.data.take(starts) == ord(" ")
+            if not is_blank.any() or not (is_blank := is_blank & (starts < self.ends)).any():
+                break
+            starts = starts + is_blank
+        return Texts(self.data, starts, self.ends)
+
+    def stripped(self) -> "Texts":
+        """The same for blanks on both sides."""
+        cells = self.without_leading_blanks()
+        for _ in range(PADDING):
+            is_blank = (cells.last_byte() == ord(" ")) & (cells.starts < cells.ends)
+            if not is_blank.any():
+                break
+            cells = Texts(self.data, cells.starts, cells.ends - is_blank)
+        return cells
+
+    def tolist(self) -> list[str]:
+        """The cells of a flat array."""
+        if len(self) < CELLS_MIN:
+            return self._decoded_singly()
+        sizes = self.lengths + 1
+        behind = np.cumsum(sizes)
+        places = np.repeat(self.starts - behind + sizes, sizes)
+        places += np.arange(len(places))
+        joined = self.data.take(places)
+        joined[behind - 1] = LINE_END
+        cells = str(joined[:-1].data, "utf-8", _ERRORS).split("\n")
+        # Otherwise some cells contain line ends.
+        return cells if len(cells) == len(self) else self._decoded_singly()
+
+    def _decoded_singly(self) -> list[str]:
+        ranges = zip(self.starts.tolist(), self.ends.tolist(), strict=True)
+        return [str(self.data[start:end].data, "utf-8", _ERRORS) for start, end in ranges]

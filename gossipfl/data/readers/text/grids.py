@@ -1,0 +1,38 @@
+"""Blocks of complete rows, which give their cells column by column."""
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from attrs import frozen
+
+from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.data.cells.numbers import Decimal
+from gossipfl.data.cells.plain_numbers import plain_numbers
+from gossipfl.data.cells.texts import Places, Texts
+
+
+class Grid(Protocol):
+    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+        """Cells of one column."""
+
+    def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
+        """`plain_numbers` of these columns, as [columns, rows]."""
+
+    def take(self, is_kept: Mask) -> "Grid":
+        """Some of the rows."""
+
+
+@frozen
+class TextGrid:
+    """cells: [columns, rows]."""
+
+    cells: Texts
+
+    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+        return self.cells[place, rows].tolist()
+
+    def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
+        return plain_numbers(self.cells[list(places)], decimal)
+
+    def take(self, is_kept: Mask) -> "TextGrid":
+        return TextGrid(self.cells[:, is_kept])
