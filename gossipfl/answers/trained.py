@@ -65,6 +65,9 @@ NO_SHARED: Final = (
     "its own model. With privacy, a file of that needs --own"
 )
 CHECKSUM_BYTES: Final = 16
+# Inputs of the network in one block of rows, and the fewest rows of a block.
+BLOCK_CELLS: Final = 2**18
+BLOCK_ROWS_MIN: Final = 64
 # Deviations from the mean to which readings count as known (scripts/bench/anomaly-detection).
 KNOWN_DEVIATIONS: Final = np.float32(3)
 # The own and the shared parameters, and up to 2 MiB for the manifest and the scale of the inputs.
@@ -101,6 +104,17 @@ class UsableModel(ABC):
 
         See `report.probabilities` for what logits mean. Values stay in `known_range`.
         """
+        if len(features) <= BLOCK_ROWS_MIN:
+            return self._block_outputs(features)
+        # A basis makes a row many times as wide, so only one block of rows is expanded at a time.
+        model = self.manifest.model()
+        step = max(BLOCK_ROWS_MIN, BLOCK_CELLS // model.inputs)
+        found = np.empty((len(features), model.outputs), np.float32)
+        for first in range(0, len(features), step):
+            found[first : first + step] = self._block_outputs(features[first : first + step])
+        return found
+
+    def _block_outputs(self, features: Float32Array) -> Float32Array:
         if self.lines is None or self.scale is None:
             found = self._run(transform(self._basis, features, self.scale))
         else:

@@ -10,6 +10,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.data.dataset import pieces
 
 # The result is exact for this number of gaps in a row, and approximate for more.
 ITERATIONS: Final = 3
@@ -37,8 +38,12 @@ class Imputer:
     def fill(self, rows: Float32Array, gaps: Mask) -> None:
         """Overwrite the gaps bool[n, width] of finite rows f32[n, width]."""
         places = np.flatnonzero(gaps.any(1))
-        mask = gaps[places] * self.estimated
-        given = rows[places]
+        for piece in pieces(len(places), rows.shape[1]):
+            own = places[piece]
+            rows[own] = self._filled(rows[own], gaps[own])
+
+    def _filled(self, given: Float32Array, gaps: Mask) -> Float32Array:
+        mask = gaps * self.estimated
         scores = (np.clip(given, self.low, self.high) - self.mean) / self.unit * (1 - mask)
         direction = residual = scores @ self.precision * mask
         size = _dot(residual, residual)
@@ -51,7 +56,7 @@ class Imputer:
             size = _dot(residual, residual)
             direction = residual + size / former * direction
         estimates = np.clip(scores * self.unit + self.mean, self.low, self.high)
-        rows[places] = np.where(mask > 0, estimates, given)
+        return np.where(mask > 0, estimates, given)
 
 
 def _dot(first: np.ndarray, second: np.ndarray) -> np.ndarray:
