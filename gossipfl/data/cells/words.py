@@ -83,6 +83,7 @@ def unquoted(text: str) -> str:
     return text[1:-1] if len(text) > 1 and text[0] == text[-1] == '"' else text
 
 
+@lru_cache(maxsize=_CACHED_NAMES)
 def split_unit(name: str) -> tuple[str, str]:
     """A column's name and the unit at its end, or ""."""
     end = len(name)
@@ -102,6 +103,8 @@ def without_unit(name: str) -> str:
 def distinct_names(names: Sequence[str]) -> tuple[str, ...]:
     """The names, with a number in each that came before: "power (W)", "power 2 (W)"."""
     taken = set(names)
+    if len(taken) == len(names):
+        return tuple(names)
     counts = dict[str, int]()
     found = []
     for name in names:

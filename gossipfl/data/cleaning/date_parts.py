@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Sequence
+from functools import lru_cache
 from typing import Final
 
 import numpy as np
@@ -36,11 +37,15 @@ def part_names(names: Collection[str]) -> dict[str, str]:
     """ "year", "month" and so on -> the column that can have it, by its name."""
     found: dict[str, str] = {}
     for name in names:
-        key = re.sub(r"[_\s]+", " ", name_key(name))
-        part = next((part for part, known in _NAMES.items() if known.fullmatch(key)), None)
-        if part is not None:
+        if (part := _part_named(name)) is not None:
             found.setdefault(part, name)
     return found
+
+
+@lru_cache(maxsize=256)
+def _part_named(name: str) -> str | None:
+    key = re.sub(r"[_\s]+", " ", name_key(name))
+    return next((part for part, known in _NAMES.items() if known.fullmatch(key)), None)
 
 
 def find_parts(columns: Sequence[Column]) -> dict[str, Column]:

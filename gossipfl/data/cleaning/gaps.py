@@ -45,6 +45,8 @@ def mark_sentinels(column: Column) -> tuple[str, tuple[float, ...]]:
     A number counts as a code only if it is far from all other readings, or at least from those
     before and after it. Otherwise a real 999 ppm would be lost.
     """
+    if len(column) < 3:
+        return "", ()
     found = []
     outside = []
     values = column.values

@@ -106,9 +106,13 @@ class Law:
     def answer(self, inputs: Float32Array) -> Float64Array:
         """f64[n, k]: the expected labels."""
         expected = np.empty((len(inputs), len(self.level)))
-        for piece in pieces(len(inputs), len(self.means)):
-            basis = _expand((inputs[piece] - self.centre) * self.factors) - self.means
-            expected[piece] = basis @ self.weights + self.level
+        width = len(self.centre)
+        linear, bent, random = np.split(self.weights, [width, 2 * width])
+        level = self.level - self.means @ self.weights
+        for piece in pieces(len(inputs), len(self.means)):  # joining the parts would take longer
+            scores = (inputs[piece] - self.centre) * self.factors
+            expected[piece] = scores @ linear + np.abs(scores) @ bent + _units(scores) @ random
+        expected += level
         return expected
 
     def relies_on(self, inputs: Float32Array, place: int) -> bool:
@@ -134,11 +138,14 @@ class Law:
     def check(self, inputs: Float32Array, labels: Float64Array) -> tuple[Float64Array, Mask, Mask]:
         """The expected labels, and which ones are wrong, and wild."""
         expected = self.answer(inputs)
-        leverage = self.leverage(inputs)
+        # Leverage only excuses a label, so it is measured for the few that look wrong.
         if self.has_classes:
-            is_wrong = (expected.argmax(1) != labels.argmax(1)) & (leverage < LEVERAGE_MAX)
+            is_wrong = expected.argmax(1) != labels.argmax(1)
+            is_wrong[is_wrong] = self.leverage(inputs[is_wrong]) < LEVERAGE_MAX
             return expected, is_wrong, np.zeros_like(is_wrong)
-        errors = np.square(labels - expected).sum(1) / (1 + leverage)
+        errors = np.square(labels - expected).sum(1)
+        is_large = errors > WRONG * self.usual
+        errors[is_large] /= 1 + self.leverage(inputs[is_large])
         is_wrong = (errors > WRONG * self.usual) & (self.variance > 0)
         return expected, is_wrong, is_wrong & (errors > WILD**2 * self.usual)
 
@@ -148,11 +155,16 @@ def _random_weights(width: int) -> Float64Array:
     return np.random.default_rng(0).normal(size=(width + 1, UNITS))
 
 
-def _expand(inputs: Float64Array) -> Float64Array:
+def _units(inputs: Float64Array) -> Float64Array:
     width = inputs.shape[1]
     weights = _random_weights(width)
-    units = np.maximum(inputs @ weights[1:] / np.sqrt(width) + weights[0] / 2, 0)
-    return np.hstack([inputs, np.abs(inputs), units])
+    units: Float64Array = inputs @ (weights[1:] / np.sqrt(width))
+    units += weights[0] / 2
+    return np.maximum(units, 0, out=units)
+
+
+def _expand(inputs: Float64Array) -> Float64Array:
+    return np.hstack([inputs, np.abs(inputs), _units(inputs)])
 
 
 def _ridge(

@@ -66,9 +66,11 @@ def measure_knots(features: Float32Array, pieces: int) -> Knots:
     """
     found = list[tuple[int, ...]]()
     faults = faulty_readings(features)
-    for place, column in enumerate(features.astype(np.float64).T):
-        sound = column[~faults[place]] if place in faults else column
-        borders = np.quantile(sound, np.linspace(0, 1, pieces + 1))
+    for place, column in enumerate(features.T):
+        readings = column[~faults[place]] if place in faults else column
+        sound = np.sort(readings).astype(np.float64)  # several times as fast as many quantiles
+        places = np.linspace(0, len(sound) - 1, pieces + 1)
+        borders = np.interp(places, np.arange(len(sound)), sound)
         scaled = (borders - sound.mean()) / (sound.std() or 1.0) * UNIT
         knots = np.unique(np.clip(scaled, -KNOT_MAX, KNOT_MAX).round()).astype(int).tolist()
         found.append(tuple(knots) if len(knots) > 2 else ())

@@ -81,7 +81,9 @@ def _are_strays(
     if errors is None:
         errors = band.errors(rows)
     is_new = (errors < GAP * lowest) | (errors > GAP * highest)
-    return _are_alone(errors, rows) & is_new.any(1) & band.knows(rows.features)
+    is_stray: Mask = _are_alone(errors, rows) & is_new.any(1)
+    is_stray[is_stray] = band.knows(rows.features[is_stray])
+    return is_stray
 
 
 def _are_alone(errors: Float64Array, rows: Dataset) -> Mask:

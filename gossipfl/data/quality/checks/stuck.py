@@ -260,7 +260,10 @@ def _find_held(rows: Dataset, place: int) -> tuple[Mask, Band] | None:
 def _odd_runs(values: Numbers, times: int) -> tuple[IndexArray, IndexArray]:
     """The starts and ends of runs of `times` the usual length, except for rests and limits."""
     starts, lengths = runs(values)
-    long = np.flatnonzero((lengths >= times * np.median(lengths)) & (values[starts] != 0))
+    # Most runs of a live sensor have one row, and counting them is much faster than a median.
+    usual = 1.0 if 2 * np.count_nonzero(lengths == 1) > len(lengths) else np.median(lengths)
+    long = np.flatnonzero(lengths >= times * usual)
+    long = long[values[starts[long]] != 0]
     _, kinds, counts = np.unique(values[starts[long]], return_inverse=True, return_counts=True)
     odd = long[counts[kinds] < HOLDS_MIN]
     return starts[odd], starts[odd] + lengths[odd]
