@@ -67,6 +67,11 @@ def test_a_frame_can_be_sent_to_another_process(plants):
     assert sent.rows.cells(0, 2).to_list() == ["fern", "basil"]
 
 
+def test_a_frame_without_columns_is_refused(library):
+    with pytest.raises(TooFewRows, match="the data frame: has no column"):
+        gossipfl.read(library.DataFrame())
+
+
 def test_where_selects_rows(plants):
     assert cells(plants, where={"plant": "Fern"})["watered"] == ["no"] * 100
     with pytest.raises(TooFewRows, match="the data frame: no row has plant=oak"):
@@ -79,7 +84,9 @@ def test_a_comparison_asks_for_the_column_of_devices(plants):
 
 
 def test_a_comparison_finds_the_devices_in_a_column(plants):
-    gains = gossipfl.compare_devices(plants, group="plant", target="light", predict="value", rounds=1)
+    gains = gossipfl.compare_devices(
+        plants, group="plant", target="light", predict="value", rounds=1
+    )
     assert sorted(device["name"] for device in gains.devices) == ["basil", "fern"]
 
 
@@ -123,10 +130,19 @@ def test_a_line_of_units_converts_the_readings(pd, header):
 
 def test_names_of_pandas_become_texts(pd):
     values = np.arange(8.0).reshape(2, 4)
-    assert cells(pd.DataFrame(values))["0"] == [0, 4]
     levels = pd.MultiIndex.from_product([["all"], ["hall", "bath"], ["air", "light"]])
     assert [*cells(pd.DataFrame(values, columns=levels))][:2] == ["hall air", "hall light"]
     assert [*cells(pd.DataFrame(values, columns=[*"abab"]))] == ["a", "b", "a 2", "b 2"]
+
+
+def test_numbered_columns_are_those_of_a_file_without_a_header(pd, tmp_path):
+    frame = pd.DataFrame(np.random.default_rng(0).normal(20, 3, (50, 3)).round(2))
+    frame.to_csv(tmp_path / "raw.csv", header=False, index=False)
+    model = gossipfl.train(frame, target="last", epochs=1)
+    assert model.inputs == ("column 1 of 3", "column 2 of 3")
+    assert model.predict(frame).tolist() == model.predict(tmp_path / "raw.csv").tolist()
+    of_arrays = gossipfl.train((frame[[0, 1]], frame[2]), epochs=1)
+    assert of_arrays.predict(frame).tolist() == of_arrays.predict(frame[[1, 0]]).tolist()
 
 
 def test_nested_types_of_polars_are_read_as_in_json_lines(pl, tmp_path):

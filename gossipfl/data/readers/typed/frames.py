@@ -28,6 +28,8 @@ def rows_of_frame(frame: Any, now_s: float) -> TypedRows:
     rows.source = SOURCE
     rows.length = len(frame)
     rows.written_s = now_s
+    named = [name for name in rows.names if name]
+    rows.is_numbered = bool(named) and all(name == str(at) for at, name in enumerate(named))
     return rows
 
 

@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
-from gossipfl.data.cells.content import is_reading
+from gossipfl.data.cells.content import column_content, is_reading
 from gossipfl.data.cells.counts import are_times
 from gossipfl.data.cells.wallclock import are_daily, has_no_dates
 from gossipfl.data.cells.words import Names, clean_text, distinct_names
@@ -18,6 +18,7 @@ from gossipfl.data.cleaning.identifiers import are_codes
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.builder import Builder, Kind, Wanted
+from gossipfl.data.readers.text.headless import number_columns, takes_positions
 from gossipfl.data.readers.text.kinds import find_kinds
 from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, notes_on_twins
 from gossipfl.data.readers.text.precedents import find_mark
@@ -33,7 +34,7 @@ from gossipfl.data.readers.text.unit_line import units_in
 from gossipfl.data.readers.typed.cells import Cells, Numbers, Texts, Times
 from gossipfl.data.readers.typed.rows import TypedRows
 from gossipfl.data.table import Column, Table
-from gossipfl.errors import DataError
+from gossipfl.errors import DataError, TooFewRows
 
 
 def read_typed(
@@ -44,6 +45,8 @@ def read_typed(
     bytes_max: larger tables are refused before they are read. Raises DataError.
     """
     notes = _left_out(rows, selection)
+    if not rows.names:
+        raise TooFewRows(f"{rows.source}: has no column with numbers, times or texts; add some")
     reading = _Reading(rows, selection, given, bytes_max)
     words = set(reading.selection.words)
     while True:
@@ -77,10 +80,10 @@ class _Reading:
         self._rows = rows
         self._given = given
         self._bytes_max = bytes_max
-        names = tuple(map(clean_text, rows.names))
-        self.selection = fit_selection(selection, names)
         self._check_size(columns=1)
-        heads = [rows.cells(place, HEAD_LINES) for place in range(len(names))]
+        heads = [rows.cells(place, HEAD_LINES) for place in range(len(rows.names))]
+        names = _find_names(rows, heads, selection)
+        self.selection = fit_selection(selection, names)
         first_units = _units_in_first_row(heads, names)
         where = find_filter(names, given, rows.source)
         self._kept = self._find_kept(where, heads, has_unit_row=bool(first_units))
@@ -220,6 +223,16 @@ class _Reading:
         builder.add_columns(lines, cells)
         columns, _, notes = builder.finish(ended=True)
         return columns, notes
+
+
+def _find_names(rows: TypedRows, heads: Sequence[Cells], selection: Selection) -> tuple[str, ...]:
+    """Columns that are only numbered are named by position, as in a file without a header."""
+    wanted = selection.likely
+    if not (rows.is_numbered and rows.length and takes_positions(wanted, is_new=selection.is_new)):
+        return tuple(map(clean_text, rows.names))
+    sample = _sample(heads)
+    holds = [column_content(cells, ".") for cells in zip(*sample, strict=True)]
+    return tuple(number_columns(sample, holds, wanted, rows.source))
 
 
 def _for_builder(cells: Cells, wanted: Wanted) -> Any:

@@ -20,6 +20,7 @@ class TypedRows(ABC):
     source: its name in messages.  names: of the columns, with "" for one without a name.
     length: the number of rows.
     nested: name and type of each further column, whose rows have several values.
+    is_numbered: whether the names only count the columns, as pandas does without a header.
     units: see `Layout`.
     written_s: Unix time at which the rows were written, or 0.
     """
@@ -28,6 +29,7 @@ class TypedRows(ABC):
     names: Sequence[str]
     length: int
     nested: Sequence[tuple[str, str]] = ()
+    is_numbered: bool = False
     units: tuple[str, ...] = ()
     written_s: float = 0.0
 
