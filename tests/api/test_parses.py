@@ -17,7 +17,7 @@ from gossipfl.node.offering import Offering
 from tests.data import sheets
 from tests.data.parses import count_parsed
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore:the model leaves out meter")]
 ROWS = 4000
 PATIENCE_S = 120
 
@@ -31,6 +31,8 @@ def log(tmp_path):
         "flow": flow.tolist(),
         "air": rng.normal(10, 3, ROWS).round(2).tolist(),
         "firmware": [7] * ROWS,
+        "meter": (5000 + flow.cumsum() / 100).round(3).tolist(),
+        "stage": (flow > 20).astype(int).tolist(),
         "pump": ["north" if row < ROWS // 2 else "south" for row in range(ROWS)],
         "power": (3 * flow + rng.normal(size=ROWS)).round(2).tolist(),
     }
@@ -42,12 +44,14 @@ def log(tmp_path):
     "call",
     [
         lambda log: gossipfl.train(log, target="power", epochs=1),
+        lambda log: gossipfl.train(log, target="stage", epochs=1),
+        lambda log: gossipfl.train(log, target="power", kind={"meter": "total"}, epochs=1),
         lambda log: gossipfl.train(log, target="power", ahead=2, epochs=1),
         lambda log: gossipfl.compare_devices(log, group="pump", target="power", rounds=1),
         lambda log: gossipfl.simulate(log, target="power", nodes=2, rounds=1),
         gossipfl.replay,
     ],
-    ids=["train", "forecast", "compare", "simulate", "replay"],
+    ids=["train", "numbered classes", "a total", "forecast", "compare", "simulate", "replay"],
 )
 @pytest.mark.filterwarnings("ignore:.*not scored")
 def test_a_function_parses_its_file_once(log, call, monkeypatch):

@@ -81,15 +81,15 @@ class Builder:
         self._day_first = day_first
         self._earlier = earlier
         self._screen = Screen(layout)
-        beside = [each.place for each in wanted if each.kind == "numbers" and not each.apart]
-        lanes = {place: lane for lane, place in enumerate(beside)}
+        beside = [each for each in wanted if each.kind == "numbers" and not each.apart]
+        lanes = {each: lane for lane, each in enumerate(beside)}
         self._matrix = np.empty((max(rows, 16), len(beside)), np.float32)
-        self._collectors = [self._collector(each, lanes.get(each.place)) for each in wanted]
+        self._collectors = [self._collector(each, lanes.get(each)) for each in wanted]
         pairs = [(w.place, each) for w, each in zip(wanted, self._collectors, strict=True)]
         self._textual = [(p, each) for p, each in pairs if isinstance(each, Words | Times)]
         numerical = [(p, each) for p, each in pairs if isinstance(each, Numbers | Counts)]
         # Those of the matrix come first.
-        self._numerical = sorted(numerical, key=lambda pair: pair[0] not in lanes)
+        self._numerical = sorted(numerical, key=lambda pair: not _has_lane(pair[1]))
         self._number_places = [place for place, _ in self._numerical]
         # For which of them plain numbers go into the matrix unchanged, and which had one but 0.
         self._is_direct = np.zeros(len(numerical), np.bool_)
@@ -278,3 +278,7 @@ class Builder:
             raise DataError(f"{self._source}, line {line}: {reason}")
         lines = "1 line is" if self.broken == 1 else f"{self.broken:,} lines are"
         return [f"{lines} damaged or of other columns, and left out; the first is line {line}"]
+
+
+def _has_lane(collector: Collector) -> bool:
+    return isinstance(collector, Numbers) and collector.lane is not None

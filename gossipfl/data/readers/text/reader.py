@@ -39,7 +39,7 @@ from gossipfl.data.readers.text.records import (
     find_reader,
 )
 from gossipfl.data.readers.text.remarks import is_remark
-from gossipfl.data.readers.text.reuse import Parsed, parse_once, parsed_names
+from gossipfl.data.readers.text.reuse import Parsed, other_forms, parse_once, parsed_names
 from gossipfl.data.readers.text.row_filter import find_filter
 from gossipfl.data.readers.text.screening import is_row
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
@@ -409,8 +409,17 @@ def _read(
         heading=text.heading,
         written_s=text.file.path.stat().st_mtime,
     )
-    plan_all = partial(plan, present, sample, attrs.evolve(selection, names=None), words, source)
-    table, reader = reader.finish(parse_once(file, reader, partial(_parse, text, reader), plan_all))
+
+    def plan_later(wants_all: bool) -> list[Wanted]:
+        later = []
+        if wants_all and selection.names is not None:
+            places = {each.place for each in wanted}
+            every = plan(present, sample, attrs.evolve(selection, names=None), words, source)
+            later = [each for each in every if each.place not in places]
+        return later + other_forms(reader.wanted, sample, layout.decimal, selection.target)
+
+    parse = partial(_parse, text, reader)
+    table, reader = reader.finish(parse_once(file, reader, parse, plan_later))
     doubts = [file.doubt] if file.doubt else []
     doubts += [Doubt(f"a file has no column {own}, so {x} is read") for x, own in former.items()]
     written = "" if text.records else layout.describe(file.encoding)

@@ -15,12 +15,14 @@ import numpy as np
 
 from gossipfl.common.arrays import IndexArray
 from gossipfl.data.cells.day_first import DayFirst
+from gossipfl.data.cells.numbers import Decimal, NumberParser
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.shared_parses import SharedParses, present_parses
 from gossipfl.data.readers.text.appended import read_appended
 from gossipfl.data.readers.text.builder import Wanted
 from gossipfl.data.readers.text.encoding import CHUNK, TextFile, scan_file
-from gossipfl.data.readers.text.layout import HEAD_LINES, Layout
+from gossipfl.data.readers.text.layout import HEAD_LINES, Cells, Layout
 from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.records.cells import Reader
 from gossipfl.data.table import Column, joined_column
@@ -103,19 +105,18 @@ def parse_once(
     file: TextFile,
     reader: Parser,
     parse: Parse,
-    plan_all: Callable[[], Sequence[Wanted]],
+    plan_later: Callable[[bool], Sequence[Wanted]],
 ) -> Parsed:
     """What `parse(reader.wanted)` returns. Raises what that raises.
 
-    plan_all: what a reader of all columns wants.
+    plan_later: what later readers probably want. It gets `SharedParses.wants_all`.
     """
     parses = present_parses()
     if parses is None or not isinstance(reader.records, Hashable):  # others have a state
         return parse(reader.wanted)
     kept = _find(parses, file)
     if kept is None or not _can_complete(kept, reader):
-        places = {each.place for each in reader.wanted}
-        others = [x for x in plan_all() if x.place not in places] if parses.wants_all else []
+        others = plan_later(parses.wants_all)
         kept, is_unchanged = _parse(file, reader, [*reader.wanted, *others], parse)
         is_shared = is_unchanged and _keep(parses, kept)
         return _copy(kept, reader) if is_shared or others else kept.parsed
@@ -126,6 +127,24 @@ def parse_once(
         kept = _with_columns(kept, fresh)
         _keep(parses, kept)
     return _copy(kept, reader)
+
+
+def other_forms(
+    wanted: Sequence[Wanted], sample: Sequence[Cells], decimal: Decimal, target: str | None
+) -> list[Wanted]:
+    """Columns of numbers as a model can need them: totals in float64, and classes as words."""
+    forms = []
+    for each in wanted:
+        if each.kind != "numbers" or each.exact:
+            continue
+        values = NumberParser(decimal).parse([row[each.place] for row in sample])
+        values = values[~np.isnan(values)]
+        steps = np.diff(values)
+        if steps.any() and (steps >= 0).all():
+            forms.append(attrs.evolve(each, exact=True, apart=True))
+        if find_name(target or "", [each.name]) and (values == np.floor(values)).all():
+            forms.append(attrs.evolve(each, kind="words"))
+    return forms
 
 
 def _parse(
@@ -182,7 +201,7 @@ def _find(parses: SharedParses, file: TextFile) -> KeptFile | None:
     if _checksum(file.path, size) != kept.checksum:
         return None
     if size == file.size:
-        return kept
+        return attrs.evolve(kept, file=file)  # an earlier unpacked copy is gone
     with suppress(DataError, HeaderChanged):  # parsing the whole file decides
         if (grown := _grown(kept, file)) is not None:
             _keep(parses, grown)
@@ -254,8 +273,6 @@ def _grown(kept: KeptFile, file: TextFile) -> KeptFile | None:
     start = kept.file.size
     if not (kept.file.ended and file.ended) or len(old.lines) < HEAD_LINES or old.notes:
         return None
-    if len({each.place for each in kept.wanted}) < len(kept.wanted):
-        return None  # one pass cannot read a column in two ways
     checksum = _checksum(file.path, file.size, start, kept.checksum)
     lines, end = read_appended(file.path, start, file.encoding, file.size)
     if end != file.size or _has_new_names(kept.reader, lines):

@@ -1,6 +1,7 @@
 """Readers that share the columns of a file get what each would have parsed."""
 
 import datetime as dt
+import gzip
 import os
 
 import attrs
@@ -11,6 +12,7 @@ from gossipfl.data.cursors import cursor
 from gossipfl.data.cursors.cursor import Cursor, Query
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.readers import shared_parses
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.shared_parses import parsing_once, release_parses
 from gossipfl.data.readers.text.reader import read_text
@@ -65,6 +67,17 @@ def test_each_reader_gets_its_own_selection_and_settings(log, wants_all, step):
     expected = [content(read_text(log, *request)) for request in requests]
     with parsing_once(wants_all=wants_all):
         assert [content(read_text(log, *request)) for request in requests] == expected
+
+
+def test_readers_of_a_compressed_file_share_its_columns(tmp_path, monkeypatch):
+    path = tmp_path / "log.csv.gz"
+    path.write_bytes(gzip.compress(write(tmp_path / "log.csv").read_bytes()))
+    expected = [content(load_one(path, selection, PLAIN)) for selection in SELECTIONS]
+    with parsing_once():
+        assert [content(load_one(path, selection, PLAIN)) for selection in SELECTIONS] == expected
+        parsed = count_parsed(monkeypatch)
+        load_one(path, SELECTIONS[-1], PLAIN)
+    assert not parsed
 
 
 def test_a_reader_can_change_its_columns(log, monkeypatch):
