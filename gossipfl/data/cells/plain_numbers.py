@@ -10,7 +10,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import FLOAT32_MAX, Decimal
-from gossipfl.data.cells.texts import ZERO, Texts, are_digits, byte_set
+from gossipfl.data.cells.text_array import ZERO, TextArray, are_digits, byte_set
 
 # float64 holds whole numbers of this many digits exactly. One division by a power of ten then
 # gives the correctly rounded number (Clinger, 1990).
@@ -22,7 +22,7 @@ _POWERS: Final = np.array([10**exponent for exponent in range(DIGITS_MAX + 1)], 
 _IS_NUMERAL: Final = {mark: byte_set(b"0123456789+-eE" + mark.encode()) for mark in ".,"}
 
 
-def plain_numbers(cells: Texts, decimal: Decimal) -> tuple[Float64Array, Mask]:
+def plain_numbers(cells: TextArray, decimal: Decimal) -> tuple[Float64Array, Mask]:
     """The numbers, with NaN for all other cells, and which of those are not empty.
 
     Both arrays have the shape of `cells`.
@@ -37,7 +37,7 @@ def plain_numbers(cells: Texts, decimal: Decimal) -> tuple[Float64Array, Mask]:
     return values.reshape(shape), is_odd.reshape(shape)
 
 
-def _convert(cells: Texts, decimal: Decimal) -> tuple[Float64Array, Mask]:
+def _convert(cells: TextArray, decimal: Decimal) -> tuple[Float64Array, Mask]:
     lengths = np.minimum(cells.lengths, LENGTH_MAX + 1).astype(np.uint8)
     values = _short_numbers(cells, lengths, decimal)
     is_odd = np.isnan(values) & (lengths > 0)
@@ -49,7 +49,7 @@ def _convert(cells: Texts, decimal: Decimal) -> tuple[Float64Array, Mask]:
     return values, is_odd
 
 
-def _short_numbers(cells: Texts, lengths: np.ndarray, decimal: Decimal) -> Float64Array:
+def _short_numbers(cells: TextArray, lengths: np.ndarray, decimal: Decimal) -> Float64Array:
     """Numbers without an exponent and with few digits, or NaN."""
     whole = np.zeros(len(cells))  # all digits, without the mark
     digits = np.zeros(len(cells), np.uint8)
@@ -75,7 +75,7 @@ def _short_numbers(cells: Texts, lengths: np.ndarray, decimal: Decimal) -> Float
     return whole
 
 
-def _long_numbers(cells: Texts, decimal: Decimal) -> Float64Array:
+def _long_numbers(cells: TextArray, decimal: Decimal) -> Float64Array:
     """Numbers with an exponent or with many digits, or NaN."""
     values = np.full(len(cells), math.nan)
     lengths = cells.lengths

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
 from gossipfl.data.cells.moments import Parts, Span, find_fields, read_parts
-from gossipfl.data.cells.texts import CELLS_MIN, PADDING, ZERO, Bytes, Texts, are_digits
+from gossipfl.data.cells.text_array import CELLS_MIN, PADDING, ZERO, Bytes, TextArray, are_digits
 
 # An array of `Parts`, which are all zero for cells that are no times.
 Moments = NDArray[np.void]
@@ -60,7 +60,7 @@ def _fields(parts: Parts | None) -> tuple[object, ...]:
 
 def _read_forms(cells: Sequence[str], out: Moments) -> None:
     """Fills in the cells with frequent forms."""
-    texts = Texts.of(cells).stripped()
+    texts = TextArray.of(cells).stripped()
     lengths = texts.lengths
     width = min(int(lengths.max(initial=1)), PADDING)
     codes = texts.padded(width)

@@ -36,14 +36,21 @@ class CaptureReader(ABC):
 
 def object_cells(line: str) -> Record:
     """The object in a line, or {}."""
+    return {name: json_cell(value) for name, value in object_values(line).items()}
+
+
+def object_values(line: str) -> dict[str, Any]:
+    """The same with the types of JSON."""
     start = line.find("{")
     if start < 0:
         return {}
     found = load_json(line[start:].rstrip(", \t\r\n\0]"), mends=False)
     if not isinstance(found, dict):
         return {}
+    if not start:
+        return dict(leaves(found))
     before, rest = split_prefix(line[:start].lstrip("[, \t"))
-    return before | origin(rest) | dict(members(found))
+    return before | origin(rest) | dict(leaves(found))
 
 
 def meter_cells(line: str) -> Record:
@@ -54,14 +61,19 @@ def meter_cells(line: str) -> Record:
     return {match[1]: match[2].replace("*", " ")} if match else {}
 
 
-def members(value: dict[str, Any], prefix: str = "", depth: int = 1) -> Iterator[tuple[str, str]]:
-    """The members of an object as cells. Members of inner objects have names with a point."""
+def members(value: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, str]]:
+    """The `leaves` of an object as cells."""
+    return ((name, json_cell(member)) for name, member in leaves(value, prefix))
+
+
+def leaves(value: dict[str, Any], prefix: str = "", depth: int = 1) -> Iterator[tuple[str, Any]]:
+    """The single values in an object. Members of inner objects have names with a point."""
     for name, member in value.items():
         if isinstance(member, dict):
             if depth < DEPTH_MAX:
-                yield from members(member, f"{prefix}{name}.", depth + 1)
+                yield from leaves(member, f"{prefix}{name}.", depth + 1)
         elif not isinstance(member, list):
-            yield f"{prefix}{name}", json_cell(member)
+            yield f"{prefix}{name}", member
 
 
 def json_cell(value: Any) -> str:

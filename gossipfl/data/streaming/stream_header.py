@@ -86,7 +86,7 @@ def find_header(
         return _read_header(lines, name, wanted, given, target), lines
     reader = find_reader(waiting, wanted, live=True)
     if reader is not None:
-        _refuse_changes(name, all_names(reader(waiting, 1), name), wanted)
+        _refuse_changes(name, all_names((row for _, row in reader(waiting, 1)), name), wanted)
         return Header(Layout(",", tuple(wanted), 1), 0, tuple(waiting), reader, sure=True), lines
     layout = find_layout(waiting, name, (target, *wanted), given)
     _refuse_changes(name, layout.names, wanted)
@@ -115,7 +115,7 @@ def _read_header(
         if is_blank(line) or line.strip().startswith("sep="):
             continue
         reader = find_reader([line], wanted, live=True)
-        named = () if reader is None else all_names(reader([line], 1), name)
+        named = () if reader is None else all_names((row for _, row in reader([line], 1)), name)
         _refuse_changes(name, named, wanted)
         # A header such as "Time, GMT+01:00" looks like a pair.
         if named and (not wanted or any(find_name(each, named) for each in wanted)):

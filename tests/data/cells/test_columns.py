@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from gossipfl.data.cells import time_columns
 from gossipfl.data.cells.numbers import NumberParser
 from gossipfl.data.cells.plain_numbers import plain_numbers
-from gossipfl.data.cells.texts import Texts
+from gossipfl.data.cells.text_array import TextArray
 from gossipfl.data.cells.time_columns import read_moments
 
 NUMERALS = st.text("0123456789", max_size=20)
@@ -26,14 +26,14 @@ CELLS = st.one_of(
 
 @given(st.lists(st.text(max_size=80) | st.just("\ud800")))
 def test_texts_come_back_as_they_were(cells):
-    assert Texts.of(cells).tolist() == cells
-    assert Texts.of(cells)[::-2].tolist() == cells[::-2]
+    assert TextArray.of(cells).tolist() == cells
+    assert TextArray.of(cells)[::-2].tolist() == cells[::-2]
 
 
 @given(st.lists(CELLS), st.sampled_from(".,"))
 def test_a_plain_number_has_the_bits_that_the_parser_gives(cells, decimal):
     cells += [cell.replace(".", ",") for cell in cells]
-    values, is_odd = plain_numbers(Texts.of(cells), decimal)
+    values, is_odd = plain_numbers(TextArray.of(cells), decimal)
     for cell, value, odd in zip(cells, values.tolist(), is_odd, strict=True):
         parser = NumberParser(decimal)
         (expected,) = parser.parse([cell]).tolist()
@@ -43,8 +43,8 @@ def test_a_plain_number_has_the_bits_that_the_parser_gives(cells, decimal):
 
 @pytest.mark.parametrize("cell", ["", " ", "-0", " 21.5 ", "+.5", "1e-3", "0.30000000000000004"])
 def test_usual_numbers_and_gaps_are_not_odd(cell):
-    assert not plain_numbers(Texts.of([cell, "NA", "3 kW"]), ".")[1][0]
-    assert not plain_numbers(Texts.of([cell.replace(".", ",")]), ",")[1][0]
+    assert not plain_numbers(TextArray.of([cell, "NA", "3 kW"]), ".")[1][0]
+    assert not plain_numbers(TextArray.of([cell.replace(".", ",")]), ",")[1][0]
 
 
 FORMS = [

@@ -16,9 +16,17 @@ from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.numbers import NumberParser, SwitchParser
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.known_format import Doubt
-from gossipfl.data.readers.text.collectors import Collector, Counts, Numbers, Parsed, Times, Words
+from gossipfl.data.readers.text.collectors import (
+    Collector,
+    Counts,
+    Numbers,
+    PlainColumn,
+    Times,
+    Words,
+)
 from gossipfl.data.readers.text.grids import Grid, TextGrid
 from gossipfl.data.readers.text.layout import Cells, Layout
+from gossipfl.data.readers.text.objects import ObjectGrid
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.screening import Screen, is_row
 from gossipfl.data.readers.text.splitting import Rows, StrayQuote, split_block, split_without_quotes
@@ -143,9 +151,17 @@ class Builder:
         else:
             is_suspect |= screen.may_be_remarks(columns)
         suspects = rows.lists(np.flatnonzero(is_suspect))
-        self.add_grid(rows.lines, TextGrid(columns), is_suspect, suspects)
+        self._add_grid(rows.lines, TextGrid(columns), is_suspect, suspects)
 
-    def add_grid(
+    def add_objects(self, numbers: Sequence[int], grid: ObjectGrid) -> None:
+        """Add JSON objects, with their line numbers."""
+        is_suspect, suspects = grid.suspects()
+        if self._screen.are_regular(suspects):
+            is_suspect[:] = False
+            suspects = []
+        self._add_grid(np.array(numbers, np.int64), grid, is_suspect, suspects)
+
+    def _add_grid(
         self, numbers: IndexArray, grid: Grid, is_suspect: Mask, suspects: Sequence[Cells]
     ) -> None:
         """Add a block with its line numbers.
@@ -185,7 +201,7 @@ class Builder:
         self._has_reading |= has_reading
         for index in np.flatnonzero(is_odd.any(axis=1) | is_first_reading | ~self._is_direct):
             place, collector = self._numerical[index]
-            parsed = Parsed(grid, place, decimal, values[index], is_odd[index])
+            parsed = PlainColumn(grid, place, decimal, values[index], is_odd[index])
             self._put(collector, parsed, rows)
             self._is_direct[index] = isinstance(collector, Numbers) and collector.is_direct(decimal)
 

@@ -41,7 +41,7 @@ UNIT_CELLS: Final = 100
 
 
 @frozen(eq=False)
-class Parsed:
+class PlainColumn:
     """A column of a block, with its `plain_numbers` for this decimal mark."""
 
     grid: Grid
@@ -90,10 +90,10 @@ class Numbers:
         return is_unchanged and self.lane is not None
 
     def put(self, cells: Any, lane: NDArray[np.float32] | None) -> None:
-        """cells: numbers f64[n], texts, or `Parsed`."""
+        """cells: numbers f64[n], texts, or `PlainColumn`."""
         if isinstance(cells, np.ndarray):
             block = cells
-        elif isinstance(cells, Parsed):
+        elif isinstance(cells, PlainColumn):
             may_have_commas = cells.decimal == "," or cells.is_odd.any()
             if self.whole or (self.is_new and may_have_commas):
                 self._find_decimal(cells.texts())
@@ -141,9 +141,9 @@ class Numbers:
         )
 
 
-def _have_units(cells: Sequence[str] | Parsed, numbers: NDArray[Any]) -> bool:
+def _have_units(cells: Sequence[str] | PlainColumn, numbers: NDArray[Any]) -> bool:
     """Whether most of the first numbers are written with a unit."""
-    cells = cells.texts() if isinstance(cells, Parsed) else cells
+    cells = cells.texts() if isinstance(cells, PlainColumn) else cells
     places = np.flatnonzero(np.isfinite(numbers))[:UNIT_CELLS]
     bare = sum(is_plain(str(cells[place]).replace(",", "")) for place in places)
     return 2 * bare < len(places)
@@ -185,7 +185,7 @@ class Counts:
     blocks: list[NDArray[np.float64]] = field(factory=list)
 
     def put(self, cells: Any) -> None:
-        if isinstance(cells, Parsed):
+        if isinstance(cells, PlainColumn):
             cells = cells.completed(self.parser)
         # A copy, because a view would keep all other columns of its block in memory.
         is_parsed = isinstance(cells, np.ndarray)

@@ -8,7 +8,7 @@ from attrs import frozen
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.cells.plain_numbers import plain_numbers
-from gossipfl.data.cells.texts import Places, Texts
+from gossipfl.data.cells.text_array import Places, TextArray
 
 
 class Grid(Protocol):
@@ -26,7 +26,7 @@ class Grid(Protocol):
 class TextGrid:
     """cells: [columns, rows]."""
 
-    cells: Texts
+    cells: TextArray
 
     def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
         return self.cells[place, rows].tolist()

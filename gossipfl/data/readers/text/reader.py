@@ -1,6 +1,7 @@
 """Reads a text file into a table."""
 
 import itertools
+import operator
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -24,6 +25,7 @@ from gossipfl.data.known_format import NAMES_MAX, Doubt, KnownFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.blocks import in_blocks
 from gossipfl.data.readers.text.builder import Builder, Kind, Wanted
+from gossipfl.data.readers.text.documents import read_document
 from gossipfl.data.readers.text.encoding import TextFile, scan_file
 from gossipfl.data.readers.text.header import find_layout
 from gossipfl.data.readers.text.kinds import ODD_SHARE, find_kinds
@@ -31,12 +33,15 @@ from gossipfl.data.readers.text.label_files import with_label_file
 from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, head_lines, split
 from gossipfl.data.readers.text.messages import MessageReader, find_messages
 from gossipfl.data.readers.text.monitor import MonitorRows, find_monitor_rows
+from gossipfl.data.readers.text.objects import read_objects
 from gossipfl.data.readers.text.plain import read_plain
 from gossipfl.data.readers.text.preamble import stated_rate
 from gossipfl.data.readers.text.precedents import open_orders, other_orders, shown_format
+from gossipfl.data.readers.text.record_blocks import NewName, add_objects, add_records
 from gossipfl.data.readers.text.records import (
     all_names,
     find_reader,
+    read_json_lines,
 )
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.reuse import Parsed, other_forms, parse_once, parsed_names
@@ -72,6 +77,7 @@ class _Text:
     """A file with a known layout.
 
     sample: its first rows.  heading: for records, the lines above the first one.
+    has_first_names: whether the names of its records are only those of the first lines.
     """
 
     file: TextFile
@@ -79,6 +85,7 @@ class _Text:
     sample: Sequence[list[str]]
     records: Reader | None = None
     heading: tuple[str, ...] = ()
+    has_first_names: bool = False
 
     @property
     def rows(self) -> int:
@@ -116,8 +123,16 @@ class LineReader:
         """
         return self.finish(self.parse(lines, rows, quoted=quoted, ended=ended))
 
-    def parse(self, lines: Iterator[str], rows: int, *, quoted: bool, ended: bool = True) -> Parsed:
-        """The first step of `read`."""
+    def parse(
+        self,
+        lines: Iterator[str],
+        rows: int,
+        *,
+        quoted: bool,
+        ended: bool = True,
+        wants_new_names: bool = False,
+    ) -> Parsed:
+        """The first step of `read`.  wants_new_names: see `add_records`."""
         layout = self.layout
         builder = Builder(self.source, layout, self.wanted, rows, self.given.date_order, self.rows)
         intact = IntactLines(lines, None if ended or self.records else layout.separator)
@@ -127,8 +142,13 @@ class LineReader:
             first = self.line - len(heading)
             numbers = itertools.count(first)  # advances with each line that is read
             pairs = zip(itertools.chain(heading, lines), numbers, strict=False)
-            records = self._records((text for text, _ in pairs), first, builder)
-            _read_records(builder, records, layout.names)
+            texts = map(operator.itemgetter(0), pairs)
+            if self.records is read_json_lines:
+                entries = read_objects(texts, first)
+                add_objects(builder, entries, layout.names, wants_new_names=wants_new_names)
+            else:
+                records = self._records(texts, first, builder)
+                add_records(builder, records, layout.names, wants_new_names=wants_new_names)
             line = next(numbers)
         else:
             cut = iter(layout.cut(lines))
@@ -226,7 +246,12 @@ def begin_text(
                     return table, reader
             break
     text = _open(file, head, selection, given, likely)
-    table, reader = _begin(text, selection, given)
+    try:
+        table, reader = _begin(text, selection, given)
+    except NewName:
+        assert text.records is not None
+        text = _of_records(file, head, text.records, _all_names(file, text.records))
+        table, reader = _begin(text, selection, given)
     if reader.records is None:
         note_sibling(path, request, head, text.layout, reader.wanted)
     return table, reader
@@ -344,7 +369,25 @@ def _open(
         )
         sample = [row for row in first if is_row(row, layout.names) and not is_remark(row, layout)]
         return _Text(file, layout, sample)
-    names = parsed_names(file, reader) or all_names(_records(file, reader), str(path))
+    names = parsed_names(file, reader)
+    if not (names or reader is read_document or given.where):
+        # Most logs have all their names in the first lines, and are then parsed only once.
+        first_names = all_names((record for _, record in reader(head, 1)), str(path))
+        if first_names:
+            return attrs.evolve(_of_records(file, head, reader, first_names), has_first_names=True)
+    return _of_records(file, head, reader, names or _all_names(file, reader))
+
+
+def _all_names(file: TextFile, reader: Reader) -> tuple[str, ...]:
+    with file.open() as handle:
+        records = read_objects(handle, 1) if reader is read_json_lines else reader(handle, 1)
+        return all_names((record[1] for record in records), str(file.path))
+
+
+def _of_records(
+    file: TextFile, head: Sequence[str], reader: Reader, names: tuple[str, ...]
+) -> _Text:
+    path = file.path
     if not names:
         raise DataError(f"{path}: no line has values with names; write a table with a header")
     # A document can only be read as a whole.
@@ -377,7 +420,7 @@ def _records(file: TextFile, reader: Reader, most: int | None = None) -> Numbere
 def _in_sections(text: _Text) -> _Text:
     """The same file, with a header that can change between rows."""
     reader = SectionReader(text.layout)
-    names = reader.merge(all_names(_records(text.file, reader), str(text.file.path)))
+    names = reader.merge(_all_names(text.file, reader))
     records = _records(text.file, reader, HEAD_LINES)
     sample = [[record.get(name, "") for name in names] for _, record in records]
     layout = attrs.evolve(text.layout, names=names, first=1, least=0, edges=(), holds=())
@@ -437,7 +480,13 @@ def _parse(text: _Text, reader: LineReader, wanted: Sequence[Wanted]) -> Parsed:
         next_line = layout.first + len(plain[0])
         return Parsed(plain, np.arange(layout.first, next_line), (), next_line)
     with file.open() as handle:
-        return reader.parse(handle, text.rows, quoted=file.quoted, ended=file.ended)
+        return reader.parse(
+            handle,
+            text.rows,
+            quoted=file.quoted,
+            ended=file.ended,
+            wants_new_names=text.has_first_names,
+        )
 
 
 def with_whole(wanted: Sequence[Wanted], names: Collection[str]) -> list[Wanted]:
@@ -507,15 +556,6 @@ def choose(
         )
         for place, name in chosen.items()
     ]
-
-
-def _read_records(builder: Builder, records: Numbered, names: Sequence[str]) -> None:
-    for block in in_blocks(records, len(names), lambda each: sum(map(len, each[1].values()))):
-        for number, record in block:
-            if not record:
-                builder.note_broken(number, 0)
-        numbers = [number for number, record in block if record]
-        builder.add_rows(numbers, [[r.get(name, "") for name in names] for _, r in block if r])
 
 
 def _read_lines(

@@ -5,7 +5,7 @@ They are converted to rows with a common header.
 
 import csv
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from gossipfl.data.cells.words import Names
@@ -172,10 +172,10 @@ def read_annotated(lines: Iterable[str], first: int) -> Numbered:
             yield number, {name: cell for name, cell in zip(header, cells, strict=True) if name}
 
 
-def all_names(records: Numbered, source: str) -> tuple[str, ...]:
+def all_names(records: Iterable[Mapping[str, object]], source: str) -> tuple[str, ...]:
     """The names in all records, in the order of their first use. Raises DataError."""
     names: dict[str, None] = {}
-    for _, record in records:
+    for record in records:
         if record.keys() - names.keys():
             names |= dict.fromkeys(record)
             if len(names) > NAMES_MAX:

@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Mask
-from gossipfl.data.cells.texts import PADDING, Texts, are_digits, byte_set
+from gossipfl.data.cells.text_array import PADDING, TextArray, are_digits, byte_set
 from gossipfl.data.cells.words import clean_text
 from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.readers.text.remarks import has_text, is_remark
@@ -30,9 +30,9 @@ class Screen:
         self._titles = frozenset([*names, *(f" {name}" for name in names)])
         words = {*names, layout.names[-1]} - {""}
         self._names = np.array([word.encode(errors="replace")[:PADDING] for word in words], "S")
-        self._initials = byte_set(bytes(name[0] for name in self._names if name))
+        self._initials = byte_set(b" " + b"".join(name[:1] for name in self._names))
 
-    def suspects(self, rows: Rows, columns: Texts) -> Mask:
+    def suspects(self, rows: Rows, columns: TextArray) -> Mask:
         """Which rows need a closer look.  columns: of the same rows."""
         found = ~self._fit(rows)
         found[np.searchsorted(rows.ends, self._find_names(rows.cells), side="right")] = True
@@ -52,11 +52,10 @@ class Screen:
         fits[longer] = rows.cells[rows.ends[longer] - 1].lengths == 0
         return fits
 
-    def _find_names(self, cells: Texts) -> np.ndarray:
+    def _find_names(self, cells: TextArray) -> np.ndarray:
         """The indices of the cells that have the name of a column."""
-        cells = cells.without_leading_blanks()
         places = np.flatnonzero(self._initials.take(cells.byte(0)))
-        if not places.size:
+        if not (places.size and self._names.size):
             return places
         width = self._names.itemsize
         found = cells[places].stripped().padded(width).view(f"S{width}")[:, 0]
@@ -64,7 +63,7 @@ class Screen:
         is_name: Mask = names.take(np.searchsorted(names, found), mode="clip") == found
         return places[is_name]
 
-    def may_be_remarks(self, columns: Texts) -> Mask:
+    def may_be_remarks(self, columns: TextArray) -> Mask:
         """Which rows have a word in their first cell, such as "12:00 restart"."""
         if not any(self._layout.holds[:1]):
             return np.zeros(columns.starts.shape[1], np.bool_)
@@ -104,14 +103,14 @@ class Screen:
             may_have_units = bool(found) and not self._layout.has_only_words
 
 
-def _begin_with_numbers(cells: Texts) -> Mask:
+def _begin_with_numbers(cells: TextArray) -> Mask:
     first = cells.byte(0)
     lengths = cells.lengths
     has_sign = _IS_SIGN.take(first) & are_digits(cells.byte(1)) & (lengths > 1)
     return has_sign | (are_digits(first) & (lengths > 0))
 
 
-def _are_blank(columns: Texts) -> Mask:
+def _are_blank(columns: TextArray) -> Mask:
     """Which rows have no cell that begins with a visible character."""
     columns = columns.without_leading_blanks()
     is_filled: Mask = (columns.byte(0) > ord(" ")) & (columns.lengths > 0)

@@ -9,7 +9,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import IndexArray, Mask
-from gossipfl.data.cells.texts import LINE_END, Bytes, Places, Texts, byte_set, encoded
+from gossipfl.data.cells.text_array import LINE_END, Bytes, Places, TextArray, byte_set, encoded
 from gossipfl.data.readers.text.layout import Cells, Layout, split_blanks, split_plainly
 
 # Largest number of lines in a quoted cell.
@@ -27,14 +27,14 @@ class Rows:
     lines: the line number of each row.
     """
 
-    cells: Texts
+    cells: TextArray
     ends: Places
     lines: IndexArray
 
     @classmethod
     def of(cls, lines: Sequence[int], rows: Sequence[Cells]) -> "Rows":
         ends = np.cumsum([*map(len, rows)], dtype=np.intp)
-        return cls(Texts.of([*chain.from_iterable(rows)]), ends, np.array(lines, np.int64))
+        return cls(TextArray.of([*chain.from_iterable(rows)]), ends, np.array(lines, np.int64))
 
     def __len__(self) -> int:
         return len(self.ends)
@@ -52,7 +52,7 @@ class Rows:
         cells = iter(self.cells[indices + np.arange(len(indices))].tolist())
         return [[*islice(cells, width)] for width in widths.tolist()]
 
-    def columns(self, width: int) -> Texts:
+    def columns(self, width: int) -> TextArray:
         """[width, n]. Longer rows are cut, and shorter ones get empty cells."""
         widths = self.widths
         if (widths == width).all():
@@ -61,7 +61,7 @@ class Rows:
         indices = np.where(places < widths, self.ends - widths + places, -1)
         starts = np.append(self.cells.starts, 0)
         ends = np.append(self.cells.ends, 0)
-        return Texts(self.cells.data, starts, ends)[indices]
+        return TextArray(self.cells.data, starts, ends)[indices]
 
     def only(self, is_kept: Mask) -> "Rows":
         """The same rows with only these cells."""
@@ -105,7 +105,7 @@ def _split(text: str, numbers: range, separator: str, *, has_quotes: bool = Fals
     is_end = _are_separators(data, separator)
     if has_quotes:
         is_end &= ~np.logical_xor.accumulate(data == _QUOTE)
-    cells = Texts.between(data, np.flatnonzero(is_end))
+    cells = TextArray.between(data, np.flatnonzero(is_end))
     ends = np.flatnonzero(data.take(cells.ends) == LINE_END) + 1
     if len(ends) != len(numbers):
         return None
@@ -130,7 +130,7 @@ def _split_quoted(text: str, numbers: range, separator: str) -> Rows | None:
     quotes = np.count_nonzero(cells.data == _QUOTE)
     if quotes != 2 * np.count_nonzero(is_quoted) or (first == ord(" ")).any():
         return None
-    unquoted = Texts(cells.data, cells.starts + is_quoted, cells.ends - is_quoted)
+    unquoted = TextArray(cells.data, cells.starts + is_quoted, cells.ends - is_quoted)
     # An empty line has no cell.
     lonely = rows.ends[rows.widths == 1] - 1
     is_kept = np.ones(len(cells), np.bool_)

@@ -39,7 +39,7 @@ def are_digits(codes: Bytes) -> Mask:
 
 
 @frozen(eq=False)
-class Texts:
+class TextArray:
     """An array of cells, with any shape.
 
     data: see `encoded`.  starts, ends: the range of each cell in it.
@@ -50,7 +50,7 @@ class Texts:
     ends: Places
 
     @classmethod
-    def of(cls, cells: Sequence[str]) -> "Texts":
+    def of(cls, cells: Sequence[str]) -> "TextArray":
         data = encoded("\n".join([*cells, ""]))
         ends = np.flatnonzero(data == LINE_END)
         if len(ends) > len(cells):  # some cells contain line ends
@@ -59,7 +59,7 @@ class Texts:
         return cls.between(data, ends)
 
     @classmethod
-    def between(cls, data: Bytes, separators: Places) -> "Texts":
+    def between(cls, data: Bytes, separators: Places) -> "TextArray":
         """The cells that end at these places of the buffer."""
         starts = np.zeros_like(separators)
         np.add(separators[:-1], 1, out=starts[1:])
@@ -68,20 +68,20 @@ class Texts:
     def __len__(self) -> int:
         return len(self.starts)
 
-    def __getitem__(self, index: Any) -> "Texts":
+    def __getitem__(self, index: Any) -> "TextArray":
         """The cells that an index of NumPy selects."""
-        return Texts(self.data, self.starts[index], self.ends[index])
+        return TextArray(self.data, self.starts[index], self.ends[index])
 
     @property
     def lengths(self) -> Places:
         """In bytes."""
         return self.ends - self.starts
 
-    def reshape(self, *shape: int) -> "Texts":
-        return Texts(self.data, self.starts.reshape(shape), self.ends.reshape(shape))
+    def reshape(self, *shape: int) -> "TextArray":
+        return TextArray(self.data, self.starts.reshape(shape), self.ends.reshape(shape))
 
-    def transposed(self) -> "Texts":
-        return Texts(self.data, self.starts.T, self.ends.T)
+    def transposed(self) -> "TextArray":
+        return TextArray(self.data, self.starts.T, self.ends.T)
 
     def byte(self, place: int) -> Bytes:
         """A byte of each cell. For shorter cells, it is one of the bytes that follow them."""
@@ -93,13 +93,17 @@ class Texts:
 
     def padded(self, width: int) -> Bytes:
         """u8[n, width], the first bytes of each cell, followed by zeros.  width: up to PADDING."""
-        shape = len(self.data) - width + 1, width
-        windows = np.ndarray(shape, np.uint8, self.data, strides=(1, 1))
-        codes: Bytes = windows[self.starts]
-        codes *= np.tri(width + 1, width, -1, np.uint8).take(self.lengths, axis=0, mode="clip")
+        codes = self._windows(width)
+        codes *= _first_places(self.lengths, width)
         return codes
 
-    def without_leading_blanks(self) -> "Texts":
+    def _windows(self, width: int) -> Bytes:
+        """u8[n, width], the bytes from the start of each cell on."""
+        count = len(self.data) - width + 1
+        windows = np.ndarray(count, f"V{width}", self.data, strides=(1,))
+        return windows[self.starts].view(np.uint8).reshape(-1, width)
+
+    def without_leading_blanks(self) -> "TextArray":
         """Up to PADDING blanks are removed from each cell."""
         starts = self.starts
         for _ in range(PADDING):
@@ -107,28 +111,26 @@ class Texts:
             if not is_blank.any() or not (is_blank := is_blank & (starts < self.ends)).any():
                 break
             starts = starts + is_blank
-        return Texts(self.data, starts, self.ends)
+        return TextArray(self.data, starts, self.ends)
 
-    def stripped(self) -> "Texts":
+    def stripped(self) -> "TextArray":
         """The same for blanks on both sides."""
         cells = self.without_leading_blanks()
         for _ in range(PADDING):
             is_blank = (cells.last_byte() == ord(" ")) & (cells.starts < cells.ends)
             if not is_blank.any():
                 break
-            cells = Texts(self.data, cells.starts, cells.ends - is_blank)
+            cells = TextArray(self.data, cells.starts, cells.ends - is_blank)
         return cells
 
     def tolist(self) -> list[str]:
         """The cells of a flat array."""
-        if len(self) < CELLS_MIN:
+        lengths = self.lengths
+        if len(self) < CELLS_MIN or (width := int(lengths.max()) + 1) > PADDING:
             return self._decoded_singly()
-        sizes = self.lengths + 1
-        behind = np.cumsum(sizes)
-        places = np.repeat(self.starts - behind + sizes, sizes)
-        places += np.arange(len(places))
-        joined = self.data.take(places)
-        joined[behind - 1] = LINE_END
+        codes = self._windows(width)
+        codes[np.arange(len(self)), lengths] = LINE_END
+        joined = codes[_first_places(lengths + 1, width)]
         cells = str(joined[:-1].data, "utf-8", _ERRORS).split("\n")
         # Otherwise some cells contain line ends.
         return cells if len(cells) == len(self) else self._decoded_singly()
@@ -136,3 +138,8 @@ class Texts:
     def _decoded_singly(self) -> list[str]:
         ranges = zip(self.starts.tolist(), self.ends.tolist(), strict=True)
         return [str(self.data[start:end].data, "utf-8", _ERRORS) for start, end in ranges]
+
+
+def _first_places(counts: Places, width: int) -> Mask:
+    """bool[n, width], which is set in the first `count` places of each row."""
+    return np.tri(width + 1, width, -1, np.bool_).take(counts, axis=0, mode="clip")
