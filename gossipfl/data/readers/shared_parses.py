@@ -17,7 +17,7 @@ class Kept(Protocol):
     """What a reader keeps of one file."""
 
     @property
-    def bytes(self) -> int: ...
+    def memory_bytes(self) -> int: ...
 
 
 class SharedParses:
@@ -35,7 +35,7 @@ class SharedParses:
     def keep(self, key: int, file: Kept) -> bool:
         """Returns False if there is no room."""
         former = self._files.get(key)
-        size = self._bytes + file.bytes - (0 if former is None else former.bytes)
+        size = self._bytes + file.memory_bytes - (0 if former is None else former.memory_bytes)
         if not self.is_open or size > BYTES_MAX:
             return False
         self._files[key] = file

@@ -85,7 +85,7 @@ class KeptFile:
     parsed: Parsed
 
     @property
-    def bytes(self) -> int:
+    def memory_bytes(self) -> int:
         columns = self.parsed.columns
         sizes = (each.values.nbytes + sum(map(len, each.words)) for each in columns)
         return sum(sizes) + self.parsed.lines.nbytes
@@ -154,9 +154,9 @@ def _parse(
     parse: Parse,
 ) -> tuple[KeptFile, bool]:
     """These columns, and whether the bytes have stayed the same meanwhile."""
-    checksum = _checksum(file.path, file.size)
+    checksum = checksum_of(file.path, file.size)
     kept = KeptFile(file, checksum, reader, wanted, parse(wanted))
-    return kept, _checksum(file.path, file.size) == checksum
+    return kept, checksum_of(file.path, file.size) == checksum
 
 
 def _lacking(kept: KeptFile, reader: Parser) -> list[Wanted]:
@@ -198,7 +198,7 @@ def _find(parses: SharedParses, file: TextFile) -> KeptFile | None:
     size = kept.file.size
     if not size <= file.size <= size * (1 + GROWTH_MAX):
         return None
-    if _checksum(file.path, size) != kept.checksum:
+    if checksum_of(file.path, size) != kept.checksum:
         return None
     if size == file.size:
         return attrs.evolve(kept, file=file)  # an earlier unpacked copy is gone
@@ -218,10 +218,10 @@ def _keep(parses: SharedParses, kept: KeptFile) -> bool:
 
 
 def _key(path: Path, size: int) -> int:
-    return _checksum(path, min(size, KEY_BYTES))
+    return checksum_of(path, min(size, KEY_BYTES))
 
 
-def _checksum(path: Path, size: int, start: int = 0, checksum: int = 0) -> int:
+def checksum_of(path: Path, size: int, start: int = 0, checksum: int = 0) -> int:
     """Of the first `size` bytes.  checksum: that of the first `start` bytes."""
     with path.open("rb") as handle:
         handle.seek(start)
@@ -273,7 +273,7 @@ def _grown(kept: KeptFile, file: TextFile) -> KeptFile | None:
     start = kept.file.size
     if not (kept.file.ended and file.ended) or len(old.lines) < HEAD_LINES or old.notes:
         return None
-    checksum = _checksum(file.path, file.size, start, kept.checksum)
+    checksum = checksum_of(file.path, file.size, start, kept.checksum)
     lines, end = read_appended(file.path, start, file.encoding, file.size)
     if end != file.size or _has_new_names(kept.reader, lines):
         return None

@@ -11,7 +11,7 @@ import pytest
 from gossipfl.data.cursors import cursor
 from gossipfl.data.cursors.cursor import Cursor, Query
 from gossipfl.data.format import PLAIN, FileFormat
-from gossipfl.data.readers import shared_parses
+from gossipfl.data.readers import shared_parses, workbook
 from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.shared_parses import parsing_once, release_parses
@@ -78,6 +78,19 @@ def test_readers_of_a_compressed_file_share_its_columns(tmp_path, monkeypatch):
         parsed = count_parsed(monkeypatch)
         load_one(path, SELECTIONS[-1], PLAIN)
     assert not parsed
+
+
+def test_a_workbook_is_converted_once_until_it_changes(tmp_path, monkeypatch):
+    path = tmp_path / "log.xlsx"
+    calls = []
+    write_sheet = workbook.write_sheet
+    monkeypatch.setattr(workbook, "write_sheet", lambda *x: calls.append(x) or write_sheet(*x))
+    with parsing_once():
+        for last in (3, 4):
+            sheets.write_excel(path, {"flow": [1, 2, last], "mode": ["a", "b", "a"]})
+            for selection in SELECTIONS[:2]:
+                assert load_one(path, selection, PLAIN).column("flow").cell(2) == last
+    assert len(calls) == 2
 
 
 def test_a_reader_can_change_its_columns(log, monkeypatch):
