@@ -6,14 +6,15 @@ from typing import Any
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.errors import DataError
-from gossipfl.jobs.calls.client import as_mapping, encode
+from gossipfl.jobs.calls.client import encode
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX
 from gossipfl.jobs.calls.requests import wants_reasons
+from gossipfl.jobs.calls.values import as_mapping
 
 
 def make_requests(key: str, content: Any, **fields: Any) -> Any:
     """One request, or a batch if the content is a list. Then a field can be a list too."""
-    content = _as_rows(content)
+    content = as_rows(content)
     fields = {name: value for name, value in fields.items() if value is not None}
     if not isinstance(content, list):
         return {key: content} | fields
@@ -34,14 +35,14 @@ def make_requests(key: str, content: Any, **fields: Any) -> Any:
 
 def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
     """The requests of `learn`. Rows without `readings` have the target among their keys."""
-    readings = _as_rows(readings)
+    readings = as_rows(readings)
     fields = {name: _as_column(own) or own for name, own in fields.items() if own is not None}
     places = [fields[key] for key in ("id", "time", "since", "until") if key in fields]
     is_batch = _is_table(readings) or any(isinstance(each, list) for each in places)
     if readings is not None and hasattr(value, "reset_index"):  # its times are no targets
         value = value.reset_index(drop=True)
     values = _as_column(value) if is_batch else None
-    value = _as_rows(value if values is None else values)
+    value = as_rows(value if values is None else values)
     if readings is None:  # with a place, the node tells rows from the values of several targets
         are_rows = not places and (_is_table(value) or isinstance(value, dict))
         return make_requests("readings" if are_rows else "value", value, **fields)
@@ -70,6 +71,12 @@ def split_requests(requests: list[Any]) -> Iterator[str]:
     yield f"[{','.join(bodies)}]"
 
 
+def split_questions(requests: list[Any]) -> Iterator[list[Any]]:
+    """Batches within the limits of a call that needs no JSON."""
+    most = EXPLAINED_MAX if any(map(wants_reasons, requests)) else BATCH_MAX
+    return (requests[first : first + most] for first in range(0, len(requests), most))
+
+
 def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:
     """A warning for a batch of rows. A program that gives ids or times expects some refusals."""
     errors = [reply["error"] for reply in replies if "error" in reply]
@@ -78,7 +85,7 @@ def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:
     return []
 
 
-def _as_rows(content: Any) -> Any:
+def as_rows(content: Any) -> Any:
     """A list for several rows or values, a dict for one row, or else the content."""
     if content is None or type(content) in (dict, float, int, str):
         return content
@@ -88,8 +95,9 @@ def _as_rows(content: Any) -> Any:
         return content.to_dicts()
     if (row := as_mapping(content)) is not None:
         return row
-    rows = _as_column(content)
-    return content if rows is None else [as_mapping(row) or row for row in rows]
+    if (rows := _as_column(content)) is None:
+        return content
+    return [row if type(row) is dict else as_mapping(row) or row for row in rows]
 
 
 def _rows_of_pandas(frame: Any) -> list[dict[Any, Any]]:

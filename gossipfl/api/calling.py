@@ -1,25 +1,36 @@
 """Takes the calls of a `Node` object to the node: directly, if that runs in this process."""
 
+import time
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-from typing import Any
+from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
-from gossipfl.api.batches import split_requests
+from gossipfl.api.batches import split_questions, split_requests
 from gossipfl.errors import StateError
-from gossipfl.jobs.calls.client import call_by_socket, encode, in_turn, unless_refused
+from gossipfl.jobs.calls.client import call_by_socket, encode, in_turn, is_busy, unless_refused
+from gossipfl.jobs.calls.limits import BATCH_MAX, BURST_S, PUBLISH, THREADS_BURST_S
+from gossipfl.jobs.calls.values import as_json
 from gossipfl.node.listeners import Listeners
 from gossipfl.runtime.state.home import is_locked
 
+if TYPE_CHECKING:
+    from gossipfl.jobs.calls.published import Published
+
+# Seconds for which `ask` pauses at the limit of requests. The next ones then pass without a pause.
+BUSY_S: Final = 0.02
 # Those of a node in this process, and the way into its loop.
 OwnNode = tuple[Listeners, trio.lowlevel.TrioToken]
 
 
 def call(state: Path, own: OwnNode | None, name: str, document: object) -> Any:
     """The reply to a request, or to a list of any length. Raises DataError and StateError."""
-    send = partial(_call_other, state) if own is None else partial(_call_own, own)
+    if own is not None and name == "predict":
+        return _ask_requests(own, as_json(document))
+    send = partial(_call_other, state) if own is None else partial(_send_json, own)
     if not isinstance(document, list):
         return unless_refused(in_turn(partial(send, name, encode(document))))
     replies = []
@@ -28,12 +39,65 @@ def call(state: Path, own: OwnNode | None, name: str, document: object) -> Any:
     return replies
 
 
-def _call_own(own: OwnNode, name: str, body: str) -> Any:
-    """JSON costs microseconds here, and gives the node the same requests by every way."""
+def ask_here(
+    own: OwnNode, rows: Any, level: Any, explains: Any, when: Any, task: Any, machine: Any
+) -> Any:
+    """`Node.ask` without ids, in this thread. None if it needs `call`.  rows: from `as_rows`."""
+    calls = own[0].present_calls()
+    is_batch = isinstance(rows, list)
+    if calls is None or (is_batch and len(rows) > BATCH_MAX):
+        return None
+    batch = rows if is_batch else [rows]
+    replies = _with_pauses(calls.answer_rows, batch, level, explains, when, task, machine)
+    return replies if is_batch or replies is None else unless_refused(replies[0])
+
+
+def find_published(own: OwnNode, task: Any, machine: Any) -> "Published | None":
+    """The answerer of the present model, unless the node cannot answer calls with one."""
+
+    def find() -> "Published | None":
+        calls = own[0].present_calls()
+        return None if calls is None else calls.find_published(task, machine, calls.clock())
+
+    if (published := find()) is not None:
+        return published
+    _call_own(own, PUBLISH, {"task": task or "", "machine": machine or ""})
+    return find()
+
+
+def _ask_requests(own: OwnNode, document: Any) -> Any:
+    if not isinstance(document, list):
+        return _ask_batch(own, document)
+    return [reply for batch in split_questions(document) for reply in _ask_batch(own, batch)]
+
+
+def _ask_batch(own: OwnNode, document: Any) -> Any:
+    calls = own[0].present_calls()
+    reply = calls and _with_pauses(calls.answer_requests, document)
+    return reply or unless_refused(in_turn(partial(_call_own, own, "predict", document)))
+
+
+def _with_pauses(answer: Callable[..., Any], *request: Any) -> Any:
+    """answer: also takes the seconds of a burst. Raises DataError and StateError."""
+    reply = answer(*request, THREADS_BURST_S)
+    if type(reply) is list:
+        return reply
+    if is_busy(reply):
+        time.sleep(BUSY_S)
+        reply = in_turn(partial(answer, *request, BURST_S))
+    return unless_refused(reply)
+
+
+def _send_json(own: OwnNode, name: str, body: str) -> Any:
+    """The size of their JSON limits the lessons of one call, as by every other way."""
+    return _call_own(own, name, body.encode())
+
+
+def _call_own(own: OwnNode, name: str, body: object) -> Any:
     listeners, token = own
     replies = SimpleQueue[object]()
     try:
-        token.run_sync_soon(listeners.start_call, name, body.encode(), replies.put)
+        token.run_sync_soon(listeners.start_call, name, body, replies.put)
     except trio.RunFinishedError:
         raise StateError("this node has just stopped: start it again") from None
     return replies.get()

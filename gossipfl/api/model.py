@@ -1,7 +1,6 @@
 """Trains and loads models for Python programs."""
 
 import re
-import time
 from collections.abc import Sequence
 from functools import partial
 from os import PathLike
@@ -16,7 +15,13 @@ from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.api.column_order import check_order
 from gossipfl.api.data import Data, find_data, rising_channels
 from gossipfl.api.layers import Sequential, find_layers
-from gossipfl.api.readings import Readings, read_readings, warn_of_doubt, with_local_inputs
+from gossipfl.api.readings import (
+    Readings,
+    as_named,
+    read_readings,
+    warn_of_doubt,
+    with_local_inputs,
+)
 from gossipfl.api.series import is_panel, stacked
 from gossipfl.common.listing import first_names
 from gossipfl.common.options import keywords_in_errors, read_options
@@ -77,6 +82,12 @@ class NumberedNames(np.ndarray[Any, np.dtype[Any]]):
         return np.asarray(self).astype(*arguments, **options)
 
 
+def with_numbered_names(found: NDArray[Any], classes: Sequence[str]) -> NDArray[Any]:
+    """Predictions, as `NumberedNames` if all classes are numbers."""
+    are_numbers = classes and all(re.fullmatch(r"-?[0-9]+", x) for x in classes)
+    return found.view(NumberedNames) if are_numbers and found.dtype.kind == "U" else found
+
+
 class Model:
     """A trained model. `train` and `load` return one.
 
@@ -90,7 +101,7 @@ class Model:
     validation: quality on the rows held back from training. None if the model was loaded.
     """
 
-    _answerer: "Answerer | None" = None  # from the first `ask`
+    _answerer: "Answerer | None" = None  # from the first readings by name
 
     def __init__(
         self,
@@ -163,12 +174,15 @@ class Model:
         int8: as in `export`.
         Raises DataError, and ConfigError if only classes can be unknown.
         """
+        if sure is None and not int8 and (rows := as_named(readings)):
+            from gossipfl.api.asking import predict_named
+
+            found = predict_named(self._find_answerer(), rows, self.trained.outputs)
+            return with_numbered_names(found, self.classes)
         answers = (Model(self.trained.integers(), self._given) if int8 else self)._answers
         if sure is not None:
             return answers.predict_sure(readings, sure)
-        found = answers.predict(readings)
-        are_numbers = self.classes and all(re.fullmatch(r"-?[0-9]+", x) for x in self.classes)
-        return found.view(NumberedNames) if are_numbers and found.dtype.kind == "U" else found
+        return with_numbered_names(answers.predict(readings), self.classes)
 
     def ask(self, readings: Any, *, explain: bool = False, range: float = 90) -> Any:
         """The answer to readings by name, such as {"flow": 8.2}, as a dict.
@@ -181,18 +195,17 @@ class Model:
         range: percentage of the true values that the interval should hold.
         Raises DataError, also for other tasks than classes and values.
         """
+        from gossipfl.api import asking
+
+        return asking.ask_model(self._find_answerer(), readings, explain, range)
+
+    def _find_answerer(self) -> "Answerer":
         answerer = self._answerer
-        if answerer is None or answerer.model is not self.trained:
+        if answerer is None or answerer.base is not self.trained:
             from gossipfl.api.asking import open_answerer
 
             answerer = self._answerer = open_answerer(self.trained, self._given)
-        if explain is False and (reply := answerer.answer_plain(readings, range, time.time())):
-            return reply
-        from gossipfl.api.asking import ask_model
-        from gossipfl.api.batches import make_requests
-
-        document = make_requests("readings", readings, explain=explain, range=range)
-        return ask_model(answerer, document)
+        return answerer
 
     def predict_recordings(self, path: str | PathLike[str]) -> dict[str, Any]:
         """A class name or the values for each whole recording of a file or folder, by its name.

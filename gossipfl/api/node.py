@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
-from functools import partial
+from functools import cache, partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, Unpack
@@ -15,10 +15,10 @@ import attrs
 import trio
 from numpy.typing import NDArray
 
-from gossipfl.api.model import Model
+from gossipfl.api.model import Model, with_numbered_names
 from gossipfl.api.node_failure import NodeFailure
 from gossipfl.api.node_thread import NodeThread
-from gossipfl.api.readings import Readings
+from gossipfl.api.readings import Readings, as_named
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.json_records import to_json
 from gossipfl.common.machine_names import ONLY
@@ -28,7 +28,7 @@ from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
 from gossipfl.data.readers.shared_parses import parsing_once
-from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError, Unreachable
+from gossipfl.errors import ConfigError, GossipFLError, StateError, Unreachable
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
@@ -62,11 +62,10 @@ from gossipfl.tasks.teaching.labels import Label
 if TYPE_CHECKING:
     from uuid import UUID
 
+    from gossipfl.api.calling import OwnNode
     from gossipfl.api.keywords import NodeOptions
 
 LOOK_S: Final = 0.05
-# Seconds for which `ask` pauses at the limit of requests. The next ones then pass without a pause.
-BUSY_S: Final = 0.02
 # Seconds for which `start(wait=False)` only asks for the admission.
 FIRST_UNWAITED_S: Final = 1.0
 UNTRAINED_MODEL: Final = "the model has learnt nothing yet: call `wait(1)` first"
@@ -78,6 +77,14 @@ T = TypeVar("T")
 def _check_blocking() -> None:
     if trio.lowlevel.in_trio_run():
         raise StateError("this call blocks: in trio, make it with `trio.to_thread.run_sync`")
+
+
+@cache
+def _modules_for_calls() -> tuple[Any, Any]:
+    """Other nodes do not load them. An import in each call would add 5 % to an answer."""
+    from gossipfl.api import batches, calling
+
+    return batches, calling
 
 
 def _log_joining(sentence: str) -> None:
@@ -431,6 +438,18 @@ class Node:
         machine: str | None = None,
     ) -> NDArray[Any]:
         """Predict with the present `model`, see `Model.predict`."""
+        rows = as_named(readings)
+        may_call = sure is None and not trio.lowlevel.in_trio_run()
+        if rows and may_call and (own := self._find_own()) is not None:
+            from gossipfl.api.asking import predict_named
+            from gossipfl.api.calling import find_published
+
+            if (published := find_published(own, task, machine)) is not None:
+                if published.warnings:
+                    warn_caller(published.warnings)
+                answerer = published.answerer
+                found = predict_named(answerer, rows, answerer.outputs)
+                return with_numbered_names(found, answerer.classes)
         return self.model(task, machine=machine).predict(readings, sure=sure)
 
     def ask(
@@ -455,31 +474,15 @@ class Node:
         time: of the readings, for a model that knows the time of day. Default: now.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
         """
-        is_plain = id is None and time is None and explain is False
-        if is_plain and (reply := self._ask_published(readings, range, task, machine)):
-            return reply
-        from gossipfl.api.batches import make_requests
-
+        batches, calling = _modules_for_calls()
+        rows = readings if type(readings) is dict else batches.as_rows(readings)
+        if id is None and (own := self._find_own()) is not None:
+            reply = calling.ask_here(own, rows, range, explain, time, task, machine)
+            if reply is not None:
+                return reply
         options = {"explain": explain, "range": range, "task": task, "machine": machine}
-        return self._call(
-            "predict", make_requests("readings", readings, id=id, time=time, **options)
-        )
-
-    def _ask_published(
-        self, readings: object, level: float, task: str | None, machine: str | None
-    ) -> dict[str, Any] | None:
-        """The answer to a plain row, in this thread. None if the node's thread has to give it."""
-        device = self._own_device
-        calls = None if device is None else device.listeners.present_calls()
-        if calls is None:
-            return None
-        _check_blocking()
-        address = "" if task is None else task, "" if machine is None else machine
-        try:
-            return calls.answer_plain(readings, level, *address)
-        except DataError:  # the node is at its limit
-            time.sleep(BUSY_S)
-            return None
+        document = batches.make_requests("readings", rows, id=id, time=time, **options)
+        return self._call("predict", document)
 
     def learn(
         self,
@@ -524,12 +527,16 @@ class Node:
     def _call(self, name: str, document: object) -> Any:
         from gossipfl.api.calling import call
 
+        own = self._find_own()
+        with self._failure.explaining():
+            return call(self._config.state, own, name, document)
+
+    def _find_own(self) -> "OwnNode | None":
+        """The way to the node, if it runs in this process. Raises StateError in trio."""
         _check_blocking()
         device = self._own_device
         token = self._token
-        own = (device.listeners, token) if device and device.agent and token else None
-        with self._failure.explaining():
-            return call(self._config.state, own, name, document)
+        return (device.listeners, token) if device and device.agent and token else None
 
     @property
     def _is_client(self) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import repeat
 from os import PathLike
 from pathlib import Path
 from typing import Any, Final
@@ -83,6 +84,14 @@ def _has_only_features(columns: set[str], base: Schema, local: Schema) -> bool:
     return has_features and not columns.issuperset(local.names)
 
 
+def as_named(readings: object) -> list[Any] | None:
+    """The rows, if these are readings by name: a dict, or a list of them."""
+    rows = [readings] if isinstance(readings, dict) else readings
+    if isinstance(rows, list) and rows and all(map(isinstance, rows, repeat(dict))):
+        return rows
+    return None
+
+
 def read_readings(
     readings: Readings, schema: Schema, given: FileFormat, scale: Scale | None
 ) -> Inputs:
@@ -90,8 +99,7 @@ def read_readings(
 
     scale: of each input of a row, as the model knows it. Raises DataError.
     """
-    named = [readings] if isinstance(readings, dict) else readings
-    if isinstance(named, list) and named and all(isinstance(row, dict) for row in named):
+    if named := as_named(readings):
         from gossipfl.api.asking import read_named
 
         return read_named(named, schema, given, scale)

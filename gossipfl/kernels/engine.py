@@ -59,6 +59,12 @@ def scores() -> Any:
 
 
 @cache
+def cells() -> Any:
+    """The module that converts the cells of requests, which only programs that are asked load."""
+    return _chosen("cells")[0]
+
+
+@cache
 def answers() -> Any:
-    """The module for single rows, which only programs that are asked load."""
+    """The module that answers their rows."""
     return _chosen("answers")[0]

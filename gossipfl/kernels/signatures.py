@@ -181,6 +181,14 @@ _CURVES = read(I8), read(F8, 2), read(F8, 3)
 _NEW_CURVES = written(I8), written(F8, 2), written(F8, 3)
 SIMPLIFY = Signature(I8, (_CURVES, read(U1), read(F8), written(F8), _NEW_CURVES))
 
+# See `Plan` in reference/cells.py.
+_IMPUTER = read(F4, 2), read(F4, 2)
+_CODES = read(F8, 2), read(F4, 2), read(F8, 2), read(F8), F8
+_PLAN = read(F8, 2), (F8, F8), _CODES, read(F8, 2), _IMPUTER
+MAKE_INPUTS = Signature(
+    I8, (*_PLAN, read(F8, 2), read(F8), written(F8), written(U1, 2), written(F4, 2))
+)
+
 # See `Tables` in reference/answers.py.
 _TABLES = (
     (read(F8, 2), F8, read(F4, 3), read(I8), read(F4, 2)),  # scales, lines and pieces
@@ -188,6 +196,8 @@ _TABLES = (
     (read(F8, 2), F8, I8),  # targets
     (read(I8), read(F8, 2), F8),  # ranges
     (read(F8, 3), read(F8, 2), read(F8, 3)),  # intervals
+    (read(I8), read(F4, 2), _IMPUTER),  # doubts
     (read(F4, 2), read(F8), read(F4, 2), read(F4)),  # further units
 )
-ANSWER_ROW = Signature(I8, (*_TABLES, (read(F8), F8), written(F4), written(F4), written(F8)))
+_ASKED = (read(F8), F8), (read(F4, 2), read(U1, 2))
+ANSWER_ROWS = Signature(I8, (*_TABLES, *_ASKED, written(F8), written(F8, 2), written(F8, 2)))

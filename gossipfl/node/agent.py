@@ -148,7 +148,7 @@ class Agent:
             "finish": self._finish,
         }
 
-    async def call(self, name: str, body: bytes) -> object:
+    async def call(self, name: str, body: object) -> object:
         """See `Calls.call`."""
         return await self.parts.call(name, body)
 

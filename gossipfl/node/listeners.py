@@ -147,7 +147,7 @@ class Listeners:
         agent = self._agent if self._call_gate.is_open else None
         return None if agent is None else agent.parts.calls.built
 
-    def start_call(self, name: str, body: bytes, deliver: Callable[[object], None]) -> None:
+    def start_call(self, name: str, body: object, deliver: Callable[[object], None]) -> None:
         """Serve a call of this process. `deliver` gets its reply, also if the node stops."""
 
         async def call() -> object:

@@ -74,7 +74,7 @@ class Parts:
             **self.calls.queries(["call"], lambda calls: calls.queries()),
         }
 
-    async def call(self, name: str, body: bytes) -> object:
+    async def call(self, name: str, body: object) -> object:
         """See `Calls.call`."""
         try:
             calls = await self.calls.need()

@@ -45,7 +45,7 @@ QUICK_LAYER: Final = (
     "quick.units.make_units",
     "quick.scores.weigh_values",
 )
-ANSWER: Final = "answers.row.answer_row"
+ANSWERS: Final = "inputs.cells.make_inputs", "answers.rows.answer_rows"
 CLIPPING: Final = "training.clipping.run_clipped"
 # Layers, losses and optimizers of perceptrons, which `training.warm` runs. Own models and lone
 # twins need these layers and optimizers beside any model.
@@ -138,12 +138,12 @@ def _to_train(model: Manifest | None) -> list[str]:
 
 
 def _to_answer(model: Manifest | None) -> list[str]:
-    """Otherwise the first question would compile it, in the event loop."""
+    """Otherwise the first question would compile them, in the event loop."""
     if model is None:
-        return [ANSWER]
+        return [*ANSWERS]
     schema = model.schema
     has_single_rows = schema.has_readings_as_inputs and schema.inputs == schema.width
-    return [ANSWER] if has_single_rows and has_plain_outputs(schema) else []
+    return [*ANSWERS] if has_single_rows and has_plain_outputs(schema) else []
 
 
 def _for_node(model: Manifest | None) -> list[str]:

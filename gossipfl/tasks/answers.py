@@ -9,6 +9,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import count_of
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import FileFormat
@@ -50,8 +51,12 @@ class Answers:
 
     def predict(self, readings: Any) -> NDArray[Any]:
         """One prediction for each of `rows`."""
-        outputs = self.outputs(readings)
-        if self.model.manifest.loss == "binary":
+        return self.from_outputs(self.model.manifest, self.outputs(readings))
+
+    @staticmethod
+    def from_outputs(manifest: Manifest, outputs: NDArray[np.float32]) -> NDArray[Any]:
+        """The predictions for `outputs`."""
+        if manifest.loss == "binary":
             outputs = label_probabilities(outputs).astype(np.float32)
         return outputs.reshape(len(outputs)) if outputs.shape[1] == 1 else outputs
 

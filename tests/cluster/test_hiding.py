@@ -16,12 +16,12 @@ from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN
 from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.preprocessing.named_rows import table_of
-from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows
 from gossipfl.data.quality.spellings import Thing, pair_columns
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import NO_CHOICES
 from gossipfl.data.schema_inference.outline import WORD_MAX, ColumnOutline, Outline, is_word
+from gossipfl.jobs.calls.reading import Reader
 from gossipfl.operator.definitions.common_columns import compare
 from gossipfl.operator.definitions.merge import Needs, next_schema
 
@@ -65,9 +65,9 @@ def test_hidden_texts_match_the_same_spellings_as_plain_ones():
 
 def test_a_single_row_finds_its_input_without_a_table():
     schema = schema_of(STEEL, opaque_name("brass", OTHER_KEY))
-    rows = PlainRows(schema, PLAIN, {"stock": Lane("stock", schema.recipe[0])})
-    found = [rows.convert({"stock": text}) for text in ("Steel", "brass", "larch")]
-    assert found == [[1, 0], [0, 1], None]
+    rows = [{"stock": text} for text in ("Steel", "brass", "larch")]
+    found = Reader(schema, PLAIN).read(rows, None, 0).inputs
+    assert found.tolist() == [[1, 0], [0, 1], [0.5, 0.5]]
 
 
 def test_a_text_keeps_the_form_that_the_definition_has():

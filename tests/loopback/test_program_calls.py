@@ -3,12 +3,12 @@
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date, timedelta
+from datetime import date, datetime, timedelta
 
 import pytest
 
 import gossipfl
-from gossipfl.api import calling
+from gossipfl.node.listeners import Listeners
 
 OFFLINE = {"listen": "127.0.0.1:0", "mdns": False}
 
@@ -63,7 +63,7 @@ def test_more_threads_than_the_queue_holds_wait_their_turn(node, monkeypatch):
     assert replies == [{"rows": 1}] * 80
 
 
-def test_plain_rows_need_no_call_of_the_nodes_thread_and_have_each_lesson(tmp_path, monkeypatch):
+def test_questions_need_no_call_of_the_nodes_thread_and_have_each_lesson(tmp_path, monkeypatch):
     monkeypatch.setattr("gossipfl.jobs.calls.published.FRESH_S", 1e9)
     rooms = [{"outdoor": x % 20, "setpoint": 22 - x % 20 / 4} for x in range(100)]
     cold = {"outdoor": 4}
@@ -72,12 +72,23 @@ def test_plain_rows_need_no_call_of_the_nodes_thread_and_have_each_lesson(tmp_pa
         assert node.ask(cold)["value"] == pytest.approx(21, abs=0.5)
         node.learn([row | {"setpoint": row["setpoint"] + 5} for row in rooms[:40]])
         calls = []
-        call = calling.call
-        monkeypatch.setattr(calling, "call", lambda *given: calls.append(given) or call(*given))
+        call = Listeners.start_call
+        monkeypatch.setattr(Listeners, "start_call", lambda *x: calls.append(x) or call(*x))
         with ThreadPoolExecutor(4) as pool:
             values = [answer["value"] for answer in pool.map(node.ask, [cold] * 2000)]
         assert min(values) > 24
         assert len(calls) < 1000  # each thread makes one after a round
+        monkeypatch.delattr(gossipfl.Node, "model")
+        for ask in (
+            lambda number: node.ask(cold, id=number)["value"],
+            lambda _: node.ask(cold | {"day": date.max}, time=datetime.now())["value"],
+            lambda _: node.ask([cold, cold], explain=True)[1]["value"],
+            lambda _: node.predict(cold)[0],
+        ):
+            calls.clear()
+            assert min(map(ask, range(200))) > 24
+            assert len(calls) < 100
+        assert node.learn(26, id=199) == {"id": 199, "rows": 1}
         with pytest.raises(gossipfl.DataError, match="range"):
             node.ask(cold, range=100)
         with pytest.raises(gossipfl.DataError, match="task"):

@@ -66,10 +66,10 @@ def test_it_trains_and_predicts(tmp_path: Path) -> None:
 def test_it_answers_a_plain_row_with_its_kernel(tmp_path: Path) -> None:
     code = f"""
 import gossipfl
-from gossipfl.kernels.entry_points.answers import ROW_KERNEL
+from gossipfl.kernels.entry_points.answers import ROWS_KERNEL
 model = gossipfl.train({str(READINGS)!r}, target="activity", epochs=1)
 answer = model.ask(dict.fromkeys(model.inputs, 0.5))
-print(answer["class"] in model.classes, "call" in vars(ROW_KERNEL))
+print(answer["class"] in model.classes, "call" in vars(ROWS_KERNEL))
 """
     assert run("python", "-c", code, folder=tmp_path) == "True True\n"
 

@@ -8,7 +8,7 @@ from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
-from gossipfl.jobs.calls.limits import RATE_MAX, Refusal
+from gossipfl.jobs.calls.limits import RATE_MAX, THREADS_BURST_S
 from gossipfl.jobs.calls.published import FRESH_S, LASTS_S
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.learning.quick.outlook import LASTING
@@ -30,8 +30,13 @@ from tests.simulation.test_quick_layer import (
 __all__ = ["cluster", "later"]
 
 
+def ask_calls(calls, task=""):
+    replies = calls.answer_rows([EVENING], 90, False, None, task, "", THREADS_BURST_S)
+    return replies[0] if isinstance(replies, list) else replies
+
+
 def ask_published(machine, task=""):
-    return machine.agent.parts.calls.built.answer_plain(EVENING, 90, task, "")
+    return ask_calls(machine.agent.parts.calls.built, task)
 
 
 async def test_it_follows_lessons_models_and_time(autojump_clock, cluster, later, rng):
@@ -55,7 +60,7 @@ async def test_it_follows_lessons_models_and_time(autojump_clock, cluster, later
 
         calls = hall.agent.parts.calls.built
         await cluster.stop(hall)
-        assert calls.answer_plain(EVENING, 90, "", "") is None
+        assert ask_calls(calls) is None
 
 
 async def test_a_caller_with_pauses_checks_it_itself(
@@ -112,8 +117,8 @@ async def test_a_thread_that_asks_without_a_pause_leaves_room_for_batches(
 ):
     async with thermostat(cluster, days(rng, 40)) as hall:
         await ask(hall, EVENING)
-        with pytest.raises(Refusal, match="requests a second"):
-            [ask_published(hall) for _ in range(RATE_MAX)]
+        replies = [ask_published(hall) for _ in range(RATE_MAX)]
+        assert "requests a second" in replies[-1]["error"]
         assert (await ask(hall, EVENING))["value"] == USUAL
         replies = await call(hall, "learn", days(rng, 10))
         assert replies == [{"rows": 1}] * 50
@@ -145,3 +150,25 @@ async def test_a_lesson_renews_only_what_was_asked_since_the_last_one(
         await teach(hall, days(rng, 1))
         assert ask_published(hall)
         assert ask_published(hall, "setpoint") is None
+
+
+async def test_an_id_that_another_thread_has_asked_gets_its_result_also_after_a_restart(
+    autojump_clock, cluster, later, rng
+):
+    def ask_with(calls, name):
+        return calls.answer_requests({"readings": EVENING, "id": name}, THREADS_BURST_S)
+
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await call(hall, "predict", {"readings": EVENING, "id": "opens the store"})
+        calls = hall.agent.parts.calls.built
+        assert ask_with(calls, "first")["value"] == USUAL
+        assert await call(hall, "learn", {"id": "first", "value": 21}) == {"id": "first", "rows": 1}
+        assert ask_with(calls, "first") is None  # its new meaning has to reach the disk
+        assert ask_with(calls, "second")["id"] == "second"
+        published = calls.find_published("", "", calls.clock())
+        await cluster.stop(hall)
+        answers = published.answerer.answer([{"readings": EVENING, "id": "late"}], calls.clock())
+        assert published.keep_ids(answers, calls.clock()) is None
+        cluster.start(hall)
+        await trio.sleep(60)
+        assert (await call(hall, "learn", {"id": "second", "value": 21}))["rows"] == 1

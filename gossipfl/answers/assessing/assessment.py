@@ -3,7 +3,7 @@
 Names are the cluster's. `FileFormat.own` translates them to those of a device.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 from weakref import WeakKeyDictionary
@@ -28,6 +28,7 @@ from gossipfl.learning.report import label_probabilities, probabilities
 # The time of an explanation grows with the square of the columns.
 EXPLAINED_COLUMNS_MAX: Final = 256
 _COLUMNS: Final = WeakKeyDictionary[UsableModel, Columns]()
+Outputs = Callable[[Float32Array], Float32Array]
 
 
 @frozen(eq=False, kw_only=True)
@@ -117,7 +118,7 @@ def assess(
     """
     if not LEVELS[0] <= level <= LEVELS[-1]:
         raise ConfigError(f"range is a percentage from {LEVELS[0]} to {LEVELS[-1]}, not {level:g}")
-    columns = _columns_of(model)
+    columns = columns_of(model)
     rows, is_missing = _filled(model, columns, rows, gaps or {})
     outputs = model.outputs(rows)
     beyond = columns.check.beyond_known(rows)
@@ -155,17 +156,17 @@ def assess(
         missing=missing,
         outside=outside,
         furthest=furthest,
-        reasons=_explain(model, rows) if explains else None,
+        reasons=explain(model, rows) if explains else None,
     )
 
 
-def importance(model: UsableModel) -> dict[str, float]:
+def importance(model: UsableModel, outputs: Outputs | None = None) -> dict[str, float]:
     """The mean size of each column's contributions to usual rows, the largest first.
 
     It is a mean over all values or classes, and takes as long as the reasons for 16 rows.
-    Raises ConfigError for too many columns.
+    outputs: see `explain`. Raises ConfigError for too many columns.
     """
-    reasons = _explain(model, _columns_of(model).background)
+    reasons = explain(model, columns_of(model).background, outputs)
     sizes = np.abs(reasons.contributions).mean((0, 2))
     order = np.argsort(-sizes, kind="stable")
     return {reasons.columns[place]: float(sizes[place]) for place in order}
@@ -173,15 +174,16 @@ def importance(model: UsableModel) -> dict[str, float]:
 
 def explained_columns(model: UsableModel) -> tuple[str, ...]:
     """See `Reasons.columns`."""
-    return _columns_of(model).names
+    return columns_of(model).names
 
 
 def assess_like(model: UsableModel, like: UsableModel) -> None:
     """Spare a model the work of its first call. It differs from `like` only in its layers."""
-    _COLUMNS[model] = _columns_of(like)
+    _COLUMNS[model] = columns_of(like)
 
 
-def _columns_of(model: UsableModel) -> Columns:
+def columns_of(model: UsableModel) -> Columns:
+    """They are made once for each model object."""
     columns = _COLUMNS.get(model)
     if columns is None:
         columns = _COLUMNS[model] = Columns(model)
@@ -231,19 +233,23 @@ def _answers(model: UsableModel, outputs: Float32Array) -> Float64Array:
     return outputs.astype(np.float64)
 
 
-def _answer_rows(model: UsableModel, rows: Float32Array) -> Float64Array:
-    return _answers(model, model.outputs(np.ascontiguousarray(rows)))
+def _answer_rows(model: UsableModel, outputs: Outputs, rows: Float32Array) -> Float64Array:
+    return _answers(model, outputs(np.ascontiguousarray(rows)))
 
 
-def _explain(model: UsableModel, rows: Float32Array) -> Reasons:
-    columns = _columns_of(model)
+def explain(model: UsableModel, rows: Float32Array, outputs: Outputs | None = None) -> Reasons:
+    """For filled examples. Raises ConfigError for too many columns.
+
+    outputs: stands in for `model.outputs`.
+    """
+    columns = columns_of(model)
     count = len(columns.names)
     if count > EXPLAINED_COLUMNS_MAX:
         raise ConfigError(
             f"the model has {count:,} inputs, and at most {EXPLAINED_COLUMNS_MAX} can be "
             "explained: ask without reasons"
         )
-    function = partial(_answer_rows, model)
+    function = partial(_answer_rows, model, outputs or model.outputs)
     baseline = function(columns.background).mean(0)
     values = [shapley_values(function, row, columns.background, columns.owners) for row in rows]
     contributions = np.reshape(values, (len(rows), count, len(baseline)))

@@ -4,6 +4,7 @@ It finds sensors that are broken or have another unit. It does not find new kind
 whose readings can all be in range.
 """
 
+from itertools import compress
 from typing import Final
 
 import numpy as np
@@ -92,9 +93,13 @@ class RangeCheck:
         """The columns with an excess in each row, the furthest first."""
         names: list[tuple[str, ...]] = [()] * len(excess)
         for row in np.flatnonzero(excess.any(1)):
-            order = np.argsort(-excess[row], kind="stable")[: np.count_nonzero(excess[row])]
-            names[row] = tuple(dict.fromkeys(self._names[place] for place in order))
+            names[row] = self.named_in_row(excess[row].tolist())
         return names
+
+    def named_in_row(self, excess: list[float]) -> tuple[str, ...]:
+        """The same for one row."""
+        order = sorted(compress(range(len(excess)), excess), key=excess.__getitem__, reverse=True)
+        return tuple(dict.fromkeys([self._names[place] for place in order]))
 
     def nearest_inside(self, features: Float32Array) -> Float32Array:
         """A copy of the examples in which no reading is out of range."""

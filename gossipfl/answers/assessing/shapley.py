@@ -5,11 +5,13 @@ A column that is left out of a coalition takes its inputs from the rows of a bac
 
 import math
 from collections.abc import Callable
-from typing import Final
+from functools import lru_cache
+from typing import Any, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import pieces
 
 # Up to this number of columns, all coalitions are evaluated.
@@ -30,14 +32,35 @@ def shapley_values(
     columns = int(owners.max()) + 1
     if columns <= EXACT_COLUMNS:
         return _exact(function, row, background, owners, columns)
+    orders = _draw_orders(columns, len(background))
+    others = background.repeat(len(orders) // len(background), axis=0)
+    gains = np.diff(_walk(function, row, others, orders[:, owners], columns + 1), axis=1)
+    return np.asarray(gains[np.arange(len(orders))[:, None], orders].mean(0))
+
+
+@lru_cache(4)
+def _draw_orders(columns: int, others: int) -> NDArray[np.int16]:
+    """[walks, columns]: the turn of each column. Each row of the background has as many walks."""
     rng = np.random.default_rng(0)  # equal questions get equal answers
-    walks = []
-    for other in np.repeat(background, math.ceil(COALITIONS / (2 * columns)), axis=0):
+    orders: list[IndexArray] = []
+    for _ in range(others * math.ceil(COALITIONS / (2 * columns))):
         turns = rng.permutation(columns)
         # An order and its reverse together are exact for interactions of two columns.
-        for order in turns, columns - 1 - turns:
-            walks.append(_walk(function, row, other, order[owners])[order])
-    return np.asarray(np.mean(walks, axis=0))
+        orders += turns, columns - 1 - turns
+    return np.array(orders, np.int16)
+
+
+def _walk(
+    function: Function, row: Float32Array, others: Float32Array, turns: NDArray[Any], stages: int
+) -> Float64Array:
+    """f64[walks, stages, k]. In each turn, some inputs change from others to those of the row."""
+    limits = np.arange(stages, dtype=turns.dtype)[:, None]
+    results = []
+    for walks in pieces(len(others), stages * len(row)):
+        for part in pieces(stages, len(row)):  # one walk through a long window can be too large
+            is_given = turns[walks, None] < limits[part]
+            results.append(_mix(function, row, others[walks], is_given))
+    return np.concatenate(results).reshape(len(others), stages, -1)
 
 
 def _exact(
@@ -50,7 +73,9 @@ def _exact(
     coalitions = np.arange(2**columns)
     members = (coalitions[:, None] >> np.arange(columns)) % 2 == 1
     is_given = members[:, owners]
-    worth = np.mean([function(np.where(is_given, row, other)) for other in background], axis=0)
+    parts = pieces(len(background), is_given.size)
+    results = np.concatenate([_mix(function, row, background[part], is_given) for part in parts])
+    worth = results.reshape(len(background), len(coalitions), -1).mean(0)
     weights = np.array([1 / (columns * math.comb(columns - 1, size)) for size in range(columns)])
     values = []
     for column in range(columns):
@@ -60,11 +85,8 @@ def _exact(
     return np.array(values)
 
 
-def _walk(
-    function: Function, row: Float32Array, other: Float32Array, turns: IndexArray
+def _mix(
+    function: Function, row: Float32Array, others: Float32Array, is_given: Mask
 ) -> Float64Array:
-    """f64[columns, k]: the gain of each turn, in which some inputs change to those of the row."""
-    stages = np.arange(turns.max() + 2)[:, None]
-    parts = pieces(len(stages), len(row))
-    results = [function(np.where(turns < stages[part], row, other)) for part in parts]
-    return np.diff(np.concatenate(results), axis=0)
+    """f64[others * coalitions, k], in one batch.  is_given: [coalitions, inputs], or one each."""
+    return function(np.where(is_given, row, others[:, None]).reshape(-1, len(row)))

@@ -6,32 +6,34 @@ from typing import Any, Final
 
 import attrs
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.cells.numbers import NumberParser, find_decimal
-from gossipfl.data.cells.opaque_texts import find_text, is_opaque
+from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import FLAGS, Names, find_name, name_key
 from gossipfl.data.cells.zones import utc_offsets
-from gossipfl.data.cleaning.gaps import lone_codes
 from gossipfl.data.cleaning.measures import SAME, change_to, other_column
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.filling import (
-    agreed_scale,
-    fill_lane,
-    neutralise_texts,
-    reach_of,
-    replacement,
+from gossipfl.data.preprocessing.conversion import (
+    NO_TIMES,
+    Conversion,
+    Origin,
+    find_slots,
+    find_steps,
+    with_codes,
 )
-from gossipfl.data.preprocessing.labels import label_text, labels_of, one_spelling
-from gossipfl.data.preprocessing.switches import has_levels, state_of
-from gossipfl.data.recipe import PERIODS, ColumnRule
+from gossipfl.data.preprocessing.filling import agreed_scale, fill_lane, reach_of, replacement
+from gossipfl.data.preprocessing.labels import labels_of, one_spelling
+from gossipfl.data.preprocessing.switches import has_levels
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, count_rows, missing_columns
-from gossipfl.data.transforms.statistics import REACH, Scale
+from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
+from gossipfl.kernels.reference.cells import FAR, GAP, PLACE
 
 CHECK_UNIT: Final = "; unless it is real, check --decimal and --unit"
 
@@ -113,75 +115,102 @@ def make_features(
     is_changed = schema.recipe or given.unit or given.known.steps
     beside = None if is_changed else _adjacent(names, columns)
     values = np.empty((len(table), schema.width), np.float32) if beside is None else beside
+    settled = given.codes(table.names)
+    has_times = timeline.times is not None and not timeline.daily
+    origins = []
+    cells = []
+    doubts: list[list[str]] = []
+    lanes = [*zip(names, columns, schema.rules, schema.places, strict=True)]
+    for name, column, rule, places in lanes:
+        if column is None:
+            origins.append(Origin(rule))
+            cells.append(_local_times(timeline, rule, given))
+            doubts.append([])
+            continue
+        origin, own, unsure = _read_column(column, name, rule, given, table.source)
+        if scale is not None and column.kind == "numbers" and column.name not in settled:
+            origin = with_codes(origin, column.name, name, places.start, schema, given, scale)
+        if has_times and given.known.steps:
+            origin = origin._replace(steps=find_steps(name, rule, given))
+        origins.append(origin)
+        cells.append(own)
+        doubts.append([*other_column(column.name, name, given), *unsure])
+    times = NO_TIMES if timeline.times is None else timeline.times
+    states = Conversion(origins, schema, scale).convert_columns(cells, times, values)
     missing = np.zeros(len(table), np.int64)
     notes = list[str]()
     absent = dict[str, Mask]()
-    settled = given.codes(table.names)
-    lanes = zip(names, columns, schema.rules, schema.places, strict=True)
-    for name, column, rule, places in lanes:
-        own = values[:, places.start : places.stop]
-        start = places.start
-        if rule.kind == "clock":
-            own[:] = _clock(timeline, rule, given)
-        else:
-            assert column is not None
-            lane = own[:, : rule.width - rule.marked]
-            change = SAME
-            notes += other_column(column.name, name, given)
-            if rule.kind == "number" and column.name:
-                change, doubts = change_to(column, name, rule.unit, given, table.source)
-                notes += doubts
-            if beside is None:
-                lane[:] = _inputs(column, rule, change, table.source)
-            if rule.kind == "number":
-                _remove_steps(lane, timeline, name, given)
-            if scale is not None and scale.codes is not None and column.name not in settled:
-                _remove_stated_codes(lane, column, rule, scale.codes[:, start], given)
-            measured = rule.kind == "number" and column.kind == "numbers"
-            measured &= column.name not in settled and not (schema.extractor or schema.is_signal)
-            if measured and scale is not None and name not in schema.increases:
-                apart = scale.distances(lane[:, 0], start)
-                lane[lone_codes(column.values, column.offset, apart)] = np.nan
-                if scale.is_measured(start):
-                    notes += _far(column, (apart > REACH) & ~np.isnan(lane[:, 0]))
-            gaps = np.isnan(lane[:, 0]) if lane.shape[1] else column.missing
-            if gaps.any():
+    for number, (name, column, rule, places) in enumerate(lanes):
+        if column is None:
+            continue
+        notes += doubts[number]
+        if number in states:
+            if scale is not None and scale.is_measured(places.start):
+                notes += _far(column, states[number] == FAR)
+            if (gaps := states[number] == GAP).any():
                 missing += gaps
                 absent[name] = gaps
-                fill_lane(lane, gaps, reach_of(schema), replacement(rule, start, schema, scale))
-            if rule.marked:
-                own[:, -1] = gaps
-            unread = gaps | ~lane.any(axis=1) if rule.kind == "category" else gaps
-            if column.kind == "words" or rule.kind == "category":
-                notes += _unread(column, name, unread)
-            if rule.kind == "flag" and has_levels(column):
-                notes.append(f"{name}: is a switch in the model, so all numbers but 0 count as on")
-            if column.odd:
-                notes.append(
-                    f"{name}: {column.odd:,} cells are no numbers, such as "
-                    f"{column.example[:20]!r}, and count as missing"
-                )
-    neutralise_texts(values, schema)
-    if absent and scale is not None and scale.imputer is not None:
-        of_columns = [absent.get(name, np.zeros(len(table), np.bool_)) for name in names]
-        widths = [rule.width for rule in schema.rules]
-        scale.imputer.fill(values, np.repeat(of_columns, widths, axis=0).T)
+                _fill_from_other_rows(values, gaps, rule, places, schema, scale)
+        notes += _notes_on_cells(column, name, rule, cells[number])
     unnamed = (name for name, own in zip(names, columns, strict=True) if _is_placeholder(own))
     return Features(values, missing, tuple(notes), absent, frozenset(unnamed) & {*schema.optional})
 
 
-def _remove_stated_codes(
-    lane: Float32Array, column: Column, rule: ColumnRule, codes: Float32Array, given: FileFormat
-) -> None:
-    """Replace a model's codes in the inputs f32[n, 1] by NaN.  codes: minus the rule's offset.
+def _read_column(
+    column: Column, name: str, rule: ColumnRule, given: FileFormat, source: str
+) -> tuple[Origin, NDArray[Any], list[str]]:
+    """The cells [n] for a `Conversion`, with their origin and doubts about their unit."""
+    if rule.kind == "category":
+        labels, places = labels_of(column)
+        return Origin(rule), np.array([*find_slots(labels, rule), np.nan], np.float32)[places], []
+    change = SAME
+    doubts = list[str]()
+    if rule.kind == "number" and column.name:
+        change, doubts = change_to(column, name, rule.unit, given, source)
+    if column.kind != "words":
+        is_single = column.values.dtype == np.float32
+        return Origin(rule, change, column.offset, is_single), column.values, doubts
+    if rule.kind == "flag":  # its cluster can learn the other texts
+        numbers = _flag_values(column)[column.values]
+        numbers = np.where(np.isnan(numbers), column.numbers(), numbers)
+    else:
+        numbers = _word_values(column, f"{source}, column {column.name!r}")
+    return Origin(rule, change), numbers, doubts
 
-    Those that it has found by itself can be real in another file, so its reader has judged them.
-    """
-    if column.kind == "numbers":
-        found = [code - rule.offset for name, code in given.known.codes if name == column.name]
-        stated = codes[~np.isin(codes, np.array(found, np.float32))]
-        readings = (column.numbers() - rule.offset).astype(np.float32)
-        lane[np.isin(readings, stated)] = np.nan
+
+def _fill_from_other_rows(
+    values: Float32Array,
+    gaps: Mask,
+    rule: ColumnRule,
+    places: range,
+    schema: Schema,
+    scale: Scale | None,
+) -> None:
+    """Time series hold their last reading. Without a recipe and a scale, gaps get the median."""
+    value = replacement(rule, places.start, schema, scale)
+    if not reach_of(schema) and value is not None:
+        return
+    lane = values[:, places.start : places.stop - rule.marked]
+    lane[gaps] = np.nan
+    fill_lane(lane, gaps, reach_of(schema), value)
+    if rule.kind == "category" and rule.marked:  # beside the mark, an unknown text has no shares
+        lane[gaps & (lane.max(1) < 1)] = 0
+
+
+def _notes_on_cells(column: Column, name: str, rule: ColumnRule, cells: NDArray[Any]) -> list[str]:
+    notes = []
+    if rule.kind == "category":
+        notes += _unread(column, name, cells < 0)
+    elif column.kind == "words":
+        notes += _unread(column, name, np.isnan(cells))
+    if rule.kind == "flag" and has_levels(column):
+        notes.append(f"{name}: is a switch in the model, so all numbers but 0 count as on")
+    if column.odd:
+        notes.append(
+            f"{name}: {column.odd:,} cells are no numbers, such as "
+            f"{column.example[:20]!r}, and count as missing"
+        )
+    return notes
 
 
 def _is_placeholder(column: Column | None) -> bool:
@@ -200,13 +229,6 @@ def with_notes_on_texts(features: Features, schema: Schema, given: FileFormat) -
         if rule.kind == "category" and rows and not is_expected:
             notes.append(f"{name}: {count_rows(rows)} without a value, which the model replaces")
     return attrs.evolve(features, notes=tuple(notes))
-
-
-def _remove_steps(lane: Float32Array, timeline: Timeline, name: str, given: FileFormat) -> None:
-    """Correct the inputs f32[n, 1] of a column for replaced sensors."""
-    for step in given.known.steps:
-        if step.column == name and timeline.times is not None and not timeline.daily:
-            lane[timeline.times >= step.since_s] -= np.float32(step.size)
 
 
 def _far(column: Column, rows: Mask) -> list[str]:
@@ -240,15 +262,17 @@ def readings_of(row: Table, schema: Schema, given: FileFormat) -> dict[str, floa
         found = find_columns(row.names, schema, given)
         kinds = schema.named_rules
         rules = {name: (kinds[name], own) for name, own in found.items() if own}
-    readings = {}
+    lanes = {}
     for name, (rule, own) in rules.items():
         column = row.find(own)
         if column is None or rule.kind == "category" or column.kind == "times":
             continue
         if not column.missing[0] and (column.kind == "numbers" or rule.kind == "flag"):
-            change, _ = change_to(column, name, rule.unit, given, row.source)
-            value = _inputs(column, rule, change, row.source)[0, 0]
-            readings[name] = float(str(value)) + rule.offset  # the shortest text of a float32
+            lanes[name] = _read_column(column, name, rule, given, row.source)[:2]
+    readings = {}
+    inputs = _as_numbers([*lanes.values()])[0] if lanes else ()
+    for (name, (origin, _)), value in zip(lanes.items(), inputs, strict=True):
+        readings[name] = float(str(value)) + origin.rule.offset  # the shortest text of a float32
     return {name: value for name, value in readings.items() if math.isfinite(value)}
 
 
@@ -261,8 +285,17 @@ def numbers_of(
     """
     if rule.kind == "category":
         return np.where(column.missing, np.nan, 0.0)
-    change, _ = change_to(column, name, rule.unit, given, source)
-    return _inputs(column, rule, change, source)[:, 0].astype(np.float64) + rule.offset
+    inputs = _as_numbers([_read_column(column, name, rule, given, source)[:2]])
+    return inputs[:, 0].astype(np.float64) + rule.offset
+
+
+def _as_numbers(lanes: Sequence[tuple[Origin, NDArray[Any]]]) -> Float32Array:
+    """f32[n, lanes]: the input of each number or switch, with NaN for gaps."""
+    origins, cells = zip(*lanes, strict=True)
+    converter = Conversion(origins)
+    values = np.empty((len(cells[0]), converter.width), np.float32)
+    converter.convert_columns(cells, NO_TIMES, values)
+    return values[:, converter.plan.lanes[:, PLACE].astype(np.int64)]
 
 
 def _sources(timeline: Timeline, schema: Schema, given: FileFormat) -> list[Column | None]:
@@ -297,7 +330,7 @@ def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Float32
     base = None if first is None else first.values.base
     if not isinstance(base, np.ndarray) or base.ndim != 2 or base.dtype != np.float32:
         return None
-    if base.shape[1] != len(columns) or not base.flags.c_contiguous:
+    if base.shape[1] != len(columns) or not (base.flags.c_contiguous and base.flags.writeable):
         return None
     for place, (name, column) in enumerate(zip(names, columns, strict=True)):
         if column is None or column.kind != "numbers" or column.offset or column.unit:
@@ -309,31 +342,6 @@ def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Float32
         if column.values.base is not base or column.values.ctypes.data != lane.ctypes.data:
             return None
     return base[: len(first.values)] if first is not None else None
-
-
-def _inputs(
-    column: Column, rule: ColumnRule, change: tuple[float, float], source: str
-) -> Float32Array:
-    """f32[n, inputs], with NaN for missing readings.
-
-    change: factor and offset to the unit of the model.
-    """
-    where = f"{source}, column {column.name!r}"
-    if rule.kind == "category":
-        return _categories(column, rule)
-    if column.kind == "words" and rule.kind == "flag":  # its cluster can learn the other texts
-        numbers = _flag_values(column)[column.values]
-        numbers = np.where(np.isnan(numbers), column.numbers(), numbers)
-    elif column.kind == "words":
-        numbers = _word_values(column, where)
-    else:
-        numbers = column.values - np.float64(rule.offset - column.offset)
-    if rule.kind == "flag":
-        numbers = np.where(np.isnan(numbers), numbers, numbers != 0)
-    factor, shift = change
-    if change != SAME:
-        numbers = (numbers + rule.offset) * factor + shift - rule.offset
-    return numbers.astype(np.float32)[:, None]
 
 
 def _flag_values(column: Column) -> Float64Array:
@@ -355,25 +363,8 @@ def _word_values(column: Column, where: str) -> Float64Array:
     return numbers
 
 
-def _categories(column: Column, rule: ColumnRule) -> Float32Array:
-    """One input per value. All are zero for a value that the recipe does not contain."""
-    labels, places = labels_of(column)
-    found = [find_text(label, rule.values) for label in labels]
-    if -1 in found:  # a number can have another spelling, such as 2.0 for 2
-        numbers = NumberParser(find_decimal(labels) or ".").parse(labels)
-        for place in np.flatnonzero(np.isfinite(numbers)):
-            if found[place] < 0:
-                found[place] = find_text(label_text(numbers[place]), rule.values)
-        pairs = zip(labels, found, strict=True)
-        found = [state_of(label, rule) if code < 0 else code for label, code in pairs]
-    codes = np.array([*found, -2])[places]
-    inputs: Float32Array = (codes[:, None] == np.arange(len(rule.values))).astype(np.float32)
-    inputs[codes == -2] = np.nan
-    return inputs
-
-
-def _clock(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Float32Array:
-    """f32[n, 2]: sine and cosine of the local time within a day, a week or a year."""
+def _local_times(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Float64Array:
+    """f64[n]: the cells of a clock."""
     if timeline.times is None:
         raise DataError(
             f"{timeline.table.source}: no column of times, which the cluster's clock needs"
@@ -384,14 +375,4 @@ def _clock(timeline: Timeline, rule: ColumnRule, given: FileFormat) -> Float32Ar
             f"{timeline.table.source}: times without a date, but the model needs the time of the "
             f"{rule.unit}; add a date"
         )
-    if timeline.utc:
-        seconds = seconds + utc_offsets(seconds, given.zone)
-    angle = clock_angle(seconds, rule.unit)
-    return np.stack([np.sin(angle), np.cos(angle)], 1).astype(np.float32)
-
-
-def clock_angle(seconds: Any, unit: str) -> Any:
-    """Of one local time or an array of them, within a "day", a "week" or a "year"."""
-    period = PERIODS[unit]
-    # Weeks begin on Monday. 1 January 1970 was a Thursday.
-    return 2 * np.pi * ((seconds + 3 * 86_400 * (unit == "week")) % period) / period
+    return seconds + utc_offsets(seconds, given.zone) if timeline.utc else seconds

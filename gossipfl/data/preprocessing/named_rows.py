@@ -1,22 +1,27 @@
-"""Turns readings by name into the table that a file with the same cells would give."""
+"""Reads readings by name as a file with the same cells would be read."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
+from zoneinfo import ZoneInfo
 
 import numpy as np
 
+from gossipfl.common.local_time import local_time
+from gossipfl.data.cells.numbers import OFFSET_MIN
 from gossipfl.data.cells.words import Names
+from gossipfl.data.cleaning.measures import SAME, change_to, with_units
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.conversion import Conversion, Origin, find_steps, with_codes
+from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, number_column
+from gossipfl.data.transforms.statistics import Scale
 
 # The key of a row's Unix time. No column has this name.
 MOMENT: Final = ""
 SOURCE: Final = "the readings"
-# Larger readings would overflow in float32 when they are converted and scaled.
-NUMBER_MAX: Final = 1e30
 Row = Mapping[str, float | str | None]
 
 
@@ -32,8 +37,52 @@ def rows_needed(schema: Schema) -> int:
     return schema.windowing.length + bool({*schema.increases} & {*schema.row_columns})
 
 
+def find_change(key: str, name: str, rule: ColumnRule, given: FileFormat) -> tuple[float, float]:
+    """See `Origin.change`.  name: the cluster's. Raises DataError for a unit that does not suit."""
+    if rule.kind != "number" or not key:
+        return SAME
+    (column,) = with_units([Column(name=key, kind="numbers", values=np.zeros(1))], given)
+    return change_to(column, name, rule.unit, given, SOURCE)[0]
+
+
+def conversion_of(
+    keys: Sequence[str], schema: Schema, given: FileFormat, scale: Scale | None
+) -> Conversion:
+    """For single rows with these keys for the columns of the schema. Raises DataError."""
+    scale = scale or agreed_scale(schema)
+    settled = given.codes(keys)
+    origins = []
+    columns = zip(keys, schema.row_columns, schema.rules, schema.places, strict=True)
+    for key, name, rule, places in columns:
+        origin = Origin(rule, find_change(key, name, rule, given))
+        if rule.kind in ("number", "flag"):
+            origin = origin._replace(steps=find_steps(name, rule, given))
+            if key in settled:
+                origin = origin._replace(settled=tuple(settled[key]))
+            elif not schema.independent:
+                origin = _with_known_codes(origin, key, given)
+            if key not in settled and scale is not None:
+                origin = with_codes(origin, key, name, places.start, schema, given, scale)
+        origins.append(origin)
+    return Conversion(origins, schema, scale, is_alone=True)
+
+
+def _with_known_codes(origin: Origin, key: str, given: FileFormat) -> Origin:
+    """A single row has no other readings that could show such a number to be real."""
+    codes = tuple(code for own, code in given.known.codes if own == key)
+    # A program can have the decimals of a large code only as far as float32 has them.
+    coarse = (code - origin.rule.offset for code in codes if code % 1 and abs(code) > OFFSET_MIN)
+    return origin._replace(settled=codes, stated=tuple(coarse))
+
+
+def local_seconds(time_s: float, zone: ZoneInfo | None) -> float:
+    """The cell of a clock for a Unix time.  zone: None for the system's."""
+    offset = local_time(time_s, zone).utcoffset()
+    return time_s + (offset.total_seconds() if offset else 0.0)
+
+
 def table_of(rows: Sequence[Row], inputs: Mapping[str, ColumnRule]) -> Table:
-    """All rows spell their names alike. An input that they lack is an empty column."""
+    """For successive rows that spell their names alike. An input that they lack is empty."""
     written = Names(set[str]().union(*rows))
     columns = []
     for name, rule in inputs.items():

@@ -13,7 +13,8 @@ from typing import Final, NamedTuple
 
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, name_key, unquoted
-from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
+from gossipfl.data.preprocessing.conversion import NUMBER_MAX
+from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.quality.copies import COARSE_MAX, GRIDS
 from gossipfl.data.results.matching import Cell, Result
 
@@ -21,7 +22,10 @@ from gossipfl.data.results.matching import Cell, Result
 FORMER_FIELDS: Final = 4
 # Texts whose meaning is remembered.
 WORDS_KEPT: Final = 256
+NAME_SETS_KEPT: Final = 16
 _HASHES: Final = 2**64
+# A copy takes half as long as a new one.
+_EMPTY_HASH: Final = hashlib.blake2b(digest_size=8)
 
 
 class AsGiven(NamedTuple):
@@ -61,14 +65,16 @@ def mark_given(
 ) -> AsGiven:
     """row: without its targets and its time."""
     names, numbers, texts = _sort_cells(row)
-    given = meant = _hash_in_order(numbers, texts)
-    if texts:
+    spelled = _spell_numbers(numbers)
+    given = meant = _hash(f"{spelled} {texts}")
+    if [*map(as_meant, texts)] != texts:
         _, numbers, texts = _sort_cells({name: as_meant(cell) for name, cell in row.items()})
-        meant = _hash_in_order(numbers, texts)
+        spelled = _spell_numbers(numbers)
+        meant = _hash(f"{spelled} {texts}")
     return AsGiven(
         given,
-        _hash_bag([*numbers, *texts]),
-        _hash(" ".join(names)),
+        _hash_texts([*spelled, *texts]),
+        _hash_names(names),
         int(_are_fine(numbers)),
         _milliseconds(written_s),
         *jump,
@@ -122,16 +128,35 @@ def _read_word(text: str) -> Cell:
     return number if math.isfinite(number) else text
 
 
-def _sort_cells(row: Mapping[str, Cell]) -> tuple[list[str], list[float], list[str]]:
+def _sort_cells(row: Mapping[str, Cell]) -> tuple[tuple[str, ...], list[float], list[str]]:
     """The names, the numbers and the texts, each in the order of the names."""
-    names = sorted((name for name in row if name != MOMENT), key=str.casefold)
-    cells = [row[name] for name in names]
-    numbers = [cell for cell in cells if isinstance(cell, int | float) and math.isfinite(cell)]
-    return names, numbers, [cell for cell in cells if isinstance(cell, str)]
+    names = _sort_names(tuple(row))
+    numbers = []
+    texts = []
+    for cell in map(row.__getitem__, names):
+        if isinstance(cell, str):
+            texts.append(cell)
+        elif cell is not None and math.isfinite(cell):
+            numbers.append(cell)
+    return names, numbers, texts
+
+
+@lru_cache(maxsize=NAME_SETS_KEPT)
+def _sort_names(names: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(sorted((name for name in names if name != MOMENT), key=str.casefold))
+
+
+@lru_cache(maxsize=NAME_SETS_KEPT)
+def _hash_names(names: tuple[str, ...]) -> int:
+    return _hash(" ".join(names))
+
+
+def _spell_numbers(numbers: Iterable[float]) -> list[str]:
+    return [f"{number + 0.0:.7g}" for number in numbers]
 
 
 def _hash_in_order(numbers: Iterable[float], texts: list[str]) -> int:
-    return _hash(f"{[f'{number + 0.0:.7g}' for number in numbers]} {texts}")
+    return _hash(f"{_spell_numbers(numbers)} {texts}")
 
 
 def _milliseconds(time_s: float | None) -> int:
@@ -140,7 +165,11 @@ def _milliseconds(time_s: float | None) -> int:
 
 def _hash_bag(cells: Iterable[Cell]) -> int:
     """The hash of two bags together is the sum of theirs."""
-    return sum(_hash(_spell(cell)) for cell in cells if cell is not None) % _HASHES
+    return _hash_texts([_spell(cell) for cell in cells if cell is not None])
+
+
+def _hash_texts(texts: Iterable[str]) -> int:
+    return sum(map(_hash, texts)) % _HASHES
 
 
 def _spell(cell: float | str) -> str:
@@ -164,4 +193,6 @@ def _steps_of(number: float) -> int:
 
 
 def _hash(text: str) -> int:
-    return int.from_bytes(hashlib.blake2b(text.encode(errors="replace"), digest_size=8).digest())
+    hashed = _EMPTY_HASH.copy()
+    hashed.update(text.encode("utf-8", "replace"))
+    return int.from_bytes(hashed.digest())

@@ -11,11 +11,10 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.dataset import pieces
+from gossipfl.kernels.reference.imputation import estimate
 
-# The result is exact for this number of gaps in a row, and approximate for more.
-ITERATIONS: Final = 3
-# Keeps the divisions finite once the system is solved.
-TINY: Final = np.float32(1e-12)
+# The `tables` that estimate nothing.
+NO_TABLES: Final = np.zeros((5, 0), np.float32), np.zeros((0, 0), np.float32)
 
 
 @frozen(eq=False, kw_only=True)
@@ -35,29 +34,14 @@ class Imputer:
     precision: Float32Array
     estimated: Float32Array
 
+    @property
+    def tables(self) -> tuple[Float32Array, Float32Array]:
+        """The vectors f32[5, width] and the precision, as kernels take them."""
+        vectors = np.array([self.mean, self.unit, self.low, self.high, self.estimated], np.float32)
+        return vectors, np.array(self.precision, np.float32, order="C")
+
     def fill(self, rows: Float32Array, gaps: Mask) -> None:
         """Overwrite the gaps bool[n, width] of finite rows f32[n, width]."""
-        places = np.flatnonzero(gaps.any(1))
-        for piece in pieces(len(places), rows.shape[1]):
-            own = places[piece]
-            rows[own] = self._filled(rows[own], gaps[own])
-
-    def _filled(self, given: Float32Array, gaps: Mask) -> Float32Array:
-        mask = gaps * self.estimated
-        scores = (np.clip(given, self.low, self.high) - self.mean) / self.unit * (1 - mask)
-        direction = residual = scores @ self.precision * mask
-        size = _dot(residual, residual)
-        for _ in range(ITERATIONS):
-            product = direction @ self.precision * mask
-            step = size / _dot(direction, product)
-            scores = scores - step * direction
-            residual = residual - step * product
-            former = size
-            size = _dot(residual, residual)
-            direction = residual + size / former * direction
-        estimates = np.clip(scores * self.unit + self.mean, self.low, self.high)
-        return np.where(mask > 0, estimates, given)
-
-
-def _dot(first: np.ndarray, second: np.ndarray) -> np.ndarray:
-    return np.asarray((first * second).sum(1, keepdims=True) + TINY)
+        tables = self.tables
+        for piece in pieces(*rows.shape):
+            estimate(*tables, rows[piece], gaps[piece])

@@ -10,10 +10,11 @@ import numpy as np
 from attrs import Factory, asdict, define
 
 from gossipfl.data.transforms import steps as primitive
-from gossipfl.data.transforms.imputation import ITERATIONS, TINY, Imputer
+from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.steps import Fill, Numbers, Shape, Step, Steps, shape_after
 from gossipfl.exports.formats.c_program import Program, number
 from gossipfl.exports.formats.functions import FUNCTIONS
+from gossipfl.kernels.reference.imputation import ITERATIONS, TINY
 
 # Buffers. A layer that needs another one for its result uses the second.
 FIRST = "a"

@@ -5,8 +5,9 @@ from typing import Any
 
 import numpy as np
 
-from gossipfl.data.transforms.imputation import ITERATIONS, TINY, Imputer
+from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.steps import Clip, Product, Step
+from gossipfl.kernels.reference.imputation import ITERATIONS, TINY
 
 
 def write_estimates(

@@ -7,9 +7,9 @@ from attrs import Factory, asdict, define
 from numpy.typing import NDArray
 
 from gossipfl.data.transforms import steps as primitive
-from gossipfl.data.transforms.imputation import ITERATIONS, TINY
 from gossipfl.data.transforms.steps import Numbers, Shape, Steps
 from gossipfl.exports.formats.functions import FUNCTIONS
+from gossipfl.kernels.reference.imputation import ITERATIONS, TINY
 
 
 @define(eq=False)

@@ -6,26 +6,27 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from http import HTTPStatus
+from typing import Any
 
 import numpy as np
 
 from gossipfl.answers.assessing.assessment import (
-    Assessment,
     Reasons,
     RowAssessment,
     assess,
+    explain,
     importance,
 )
 from gossipfl.answers.assessing.columns import Columns
-from gossipfl.answers.assessing.one_row import RowAssessor, Units
+from gossipfl.answers.assessing.in_kernel import RowAssessor, Units
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
-from gossipfl.jobs.calls.limits import Document, Refusal
-from gossipfl.jobs.calls.reading import UNFIT, Example, Reader
-from gossipfl.jobs.calls.requests import Question, is_level, read_question
+from gossipfl.jobs.calls.limits import UNFIT, Document, Refusal
+from gossipfl.jobs.calls.reading import Examples, Reader
+from gossipfl.jobs.calls.requests import Question, read_question
 from gossipfl.tasks.registry import has_plain_outputs, task_name
 
 
@@ -43,19 +44,21 @@ def check_task(schema: Schema) -> None:
 
 
 class Answerer:
-    """It never changes, so all threads can use it. Plain rows take one kernel, if the model suits.
+    """It never changes, so all threads can use it. Its rows take one kernel, if the model suits.
 
+    base: the model without further units, which has the same inputs and outputs.
     sure: the probability below which a class is unknown.
     """
 
     def __init__(self, model: UsableModel, reader: Reader, sure: float = 0.0) -> None:
         schema = model.manifest.schema
         self.reader = reader
+        self.base = model
         self.assessor = RowAssessor.of(model)
         self._make_model: Callable[[], UsableModel] = lambda: model
         self._row_scale = model.row_scale
         self._sure = sure
-        self._classes = schema.classes
+        self.classes = schema.classes
         # Values are in the cluster's unit, so their names must not have that of the files.
         self._targets = [reader.own_names.get(name, name) for name in schema.value_names]
         self._units = schema.units
@@ -76,67 +79,90 @@ class Answerer:
         other.__dict__.pop("description", None)
         return other
 
-    def answer_plain(self, readings: Document, level: float, now_s: float) -> Document | None:
-        """The reply to a request with only these two fields, or None if it needs `answer`."""
-        if self.assessor is None or type(readings) is not dict or not is_level(level):
-            return None
-        read = self.reader.read_plain(readings, self._row_scale, now_s)
-        if read is None:
-            return None
-        inputs, ignored = read
-        assessed = self.assessor.assess(inputs, level)
-        return None if assessed is None else self._write(assessed, ignored)
+    def read(self, readings: Sequence[Any], now_s: float) -> Examples:
+        """See `Reader.read`."""
+        return self.reader.read(readings, self._row_scale, now_s)
+
+    def outputs(self, rows: Float32Array) -> Float32Array:
+        """`UsableModel.outputs`, within rounding. See `RowAssessor.outputs`."""
+        outputs = None if self.assessor is None else self.assessor.outputs(rows)
+        return self.model.outputs(rows) if outputs is None else outputs
 
     def answer(
-        self, requests: Sequence[object], now_s: float
-    ) -> list[tuple[Document, Example | None]]:
-        """A reply to each request, with its example unless it is refused."""
-        replies: dict[int, tuple[Document, Example | None]] = {}
-        groups: dict[tuple[float, bool], list[tuple[int, Question, Example]]] = {}
+        self, requests: Sequence[Any], now_s: float
+    ) -> list[tuple[Document, Question | None]]:
+        """A reply to each request, with its question unless it is refused."""
+        replies: dict[int, tuple[Document, Question | None]] = {}
+        groups: dict[tuple[float, bool], dict[int, Question]] = {}
         for place, request in enumerate(requests):
             try:
                 question = read_question(request, self.reader.zone)
-                example = self.reader.read(question, self._row_scale, now_s)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request), None
-                continue
-            if assessed := self._assess_plain(question, example):
-                replies[place] = self._reply(question, example, assessed), example
             else:
-                group = groups.setdefault((question.level, question.explains), [])
-                group.append((place, question, example))
+                groups.setdefault((question.level, question.explains), {})[place] = question
         for (level, explains), group in groups.items():
-            assessment = None
-            for row, (place, question, example) in enumerate(group):
-                try:
-                    assessment = assessment or self._assess([x for *_, x in group], level, explains)
-                    replies[place] = self._reply(question, example, assessment.of_row(row)), example
-                except Refusal as refusal:
-                    replies[place] = refusal.reply(requests[place]), None
+            readings = [requests[place]["readings"] for place in group]
+            times_s = [question.time_s for question in group.values()]
+            answers = self.answer_rows(readings, level, explains, now_s, times_s)
+            for (place, question), reply in zip(group.items(), answers, strict=True):
+                named = reply if question.id is None else {"id": question.id} | reply
+                replies[place] = named, None if "error" in reply else question
         return [replies[place] for place in range(len(requests))]
 
-    def _assess_plain(self, question: Question, example: Example) -> RowAssessment | None:
-        if self.assessor is None or question.explains or not example.is_plain:
-            return None
-        return self.assessor.assess(example.inputs.tolist(), question.level)
+    def answer_rows(
+        self,
+        readings: Sequence[Any],
+        level: float,
+        explains: bool,
+        now_s: float,
+        times_s: Sequence[float | None] = (),
+    ) -> list[Document]:
+        """A reply to the readings of each request, as one batch. See `Reader.read`.
 
-    def _assess(self, examples: list[Example], level: float, explains: bool) -> Assessment:
-        names = {name for example in examples for name in example.gaps}
-        gaps = {name: np.array([name in example.gaps for example in examples]) for name in names}
-        rows = np.array([example.inputs for example in examples])
+        level: a valid "range".
+        """
+        if not readings:
+            return []
+        examples = self.reader.read(readings, self._row_scale, now_s, times_s)
+        refusals = examples.refusals
+        replies = []
+        for place, assessed in enumerate(self._assess(examples, level)):
+            if place in refusals:
+                replies.append(refusals[place].reply())
+                continue
+            try:
+                own = self._with_reasons(assessed, examples.inputs[place]) if explains else assessed
+                replies.append(self._write(own, examples.ignored[place]))
+            except Refusal as refusal:
+                replies.append(refusal.reply())
+        return replies
+
+    def _assess(self, examples: Examples, level: float) -> list[RowAssessment]:
+        """NumPy takes other models, and the rows whose numbers near the limit of float32."""
+        found: list[Any] = [None] * len(examples.inputs)
+        if self.assessor is not None:
+            found = self.assessor.assess(examples.inputs, examples.states, level)
+        if all(found):
+            return found
+        places = [place for place, assessed in enumerate(found) if assessed is None]
+        gaps = self.reader.gaps_of(examples.states[places])
+        with np.errstate(all="ignore"):  # `_brief` refuses what overflows
+            assessment = assess(self.model, examples.inputs[places], gaps=gaps, level=level)
+        for row, place in enumerate(places):
+            found[place] = assessment.of_row(row)
+        return found
+
+    def _with_reasons(self, assessed: RowAssessment, inputs: Float32Array) -> RowAssessment:
         try:
-            with np.errstate(all="ignore"):  # `_brief` refuses what overflows
-                return assess(self.model, rows, gaps=gaps, level=level, explains=explains)
+            with np.errstate(all="ignore"):
+                return assessed._replace(reasons=explain(self.base, inputs[None], self.outputs))
         except ConfigError as error:
             raise Refusal("explain", str(error), UNFIT) from None
 
-    def _reply(self, question: Question, example: Example, assessed: RowAssessment) -> Document:
-        reply = self._write(assessed, example.ignored)
-        return reply if question.id is None else {"id": question.id} | reply
-
     def _write(self, assessed: RowAssessment, ignored: list[str]) -> Document:
         """The one place that says what an answer contains."""
-        if self._classes:
+        if self.classes:
             reply = self._write_class(assessed)
         else:
             reply = self._write_value(assessed, 0)
@@ -154,7 +180,7 @@ class Answerer:
         probability = _brief(assessed.confidence)
         reply = {
             "target": self._targets[0],
-            "class": self._classes[assessed.likeliest] if probability >= self._sure else None,
+            "class": self.classes[assessed.likeliest] if probability >= self._sure else None,
             "probability": probability,
         }
         if assessed.reasons is not None:
@@ -176,7 +202,7 @@ class Answerer:
         return reply
 
     def _write_reasons(self, reasons: Reasons, place: int) -> Document:
-        sizes = map(_brief, reasons.contributions[0, :, place])
+        sizes = map(_brief, reasons.contributions[0, :, place].tolist())
         pairs = zip(self._own(reasons.columns), sizes, strict=True)
         contributions = dict(sorted(pairs, key=lambda pair: -abs(pair[1])))
         return {"baseline": _brief(reasons.baseline[place]), "contributions": contributions}
@@ -184,11 +210,11 @@ class Answerer:
     @cached_property
     def description(self) -> Document:
         """What the model takes and gives. It takes as long as the reasons for 16 rows."""
-        schema = self.model.manifest.schema
+        schema = self.base.manifest.schema
         weights: dict[str, float] = {}
         with suppress(ConfigError):  # it has too many columns
-            weights = importance(self.model)
-        usual = np.median(Columns(self.model).background, axis=0)[-schema.width :]
+            weights = importance(self.base, self.outputs)
+        usual = np.median(Columns(self.base).background, axis=0)[-schema.width :]
         inputs = []
         for name, places in zip(schema.row_columns, schema.places, strict=True):
             if self.reader.own_names.get(name, name) in self.reader.inputs:
@@ -196,7 +222,7 @@ class Answerer:
                 inputs.append(self._describe_input(name, usual[places]) | {"importance": weight})
         return {
             "targets": self._targets,
-            "classes": [*self._classes],
+            "classes": [*self.classes],
             "rows": self.reader.rows_needed,
             "inputs": inputs,
         }
@@ -206,7 +232,7 @@ class Answerer:
         own = self.reader.written_names[name]
         factor, shift = self.reader.change_of(own, name)
         example: float | str = _brief((float(usual[0]) + rule.offset - shift) / factor)
-        texts = spelled_out(rule.values, (*self.reader.given.known.texts, *self.model.known.texts))
+        texts = spelled_out(rule.values, (*self.reader.given.known.texts, *self.base.known.texts))
         if texts:
             example = texts[int(usual[: len(texts)].argmax())]
         elif rule.kind == "flag":

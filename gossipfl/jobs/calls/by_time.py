@@ -11,8 +11,7 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.results.lesson_time import find_own_time
 from gossipfl.data.results.matching import Result
-from gossipfl.jobs.calls.limits import Refusal
-from gossipfl.jobs.calls.reading import UNFIT
+from gossipfl.jobs.calls.limits import UNFIT, Refusal
 from gossipfl.jobs.calls.requests import Truth, read_truth
 from gossipfl.sources.lessons.results.store import NAMELESS, ResultStore
 

@@ -6,6 +6,7 @@ its stage: `WithoutModel` until the first definition, and then `WithModel`.
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from itertools import groupby
 from typing import Any, Final
@@ -31,7 +32,8 @@ from gossipfl.jobs.calls.lessons import (
 )
 from gossipfl.jobs.calls.limits import UNAVAILABLE, Document, Refusal
 from gossipfl.jobs.calls.provisional import Provisional
-from gossipfl.jobs.calls.published import Published
+from gossipfl.jobs.calls.published import Answered, Published
+from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import (
     Question,
     is_withdrawal,
@@ -72,10 +74,44 @@ class Endpoint:
         return description | {"time_zone": self._stage.time_zone}
 
     def publish(self) -> Published | None:
-        """For calls that store nothing. None unless `predict` would answer now."""
+        """None unless `predict` would answer now."""
+        published = None
         with suppress(Refusal):
-            return self._stage.publish()
-        return None
+            published = self._stage.publish()
+        if published is not None:
+            reader = published.answerer.reader
+            published.keep_ids = partial(self._offer_ids, reader, self._find_jump())
+        return published
+
+    def _find_jump(self) -> tuple[int, int]:
+        environment = self._context.environment
+        return environment.start.find_jump(environment.wall_clock())
+
+    def _offer_ids(
+        self, reader: Reader, jump: tuple[int, int], answers: Answered, now_s: float
+    ) -> list[Document] | None:
+        """See `Published.keep_ids`. Any thread can call this."""
+        replies, named = self._find_named(answers, reader, jump, now_s)
+        if named and self._ids is not None and not self._ids.offer(named):
+            return None
+        return replies
+
+    def _find_named(
+        self, answers: Answered, reader: Reader, jump: tuple[int, int], now_s: float
+    ) -> tuple[list[Document], list[tuple[Document, Asked]]]:
+        """All replies, and those with an id beside what has to be kept of their questions."""
+        replies = []
+        named = []
+        for reply, question in answers:
+            replies.append(reply)
+            if question is None or question.id is None:
+                continue
+            try:
+                inputs = reader.check(question, now_s)
+                named.append((reply, self._to_keep(question, inputs, reader.spelling, now_s, jump)))
+            except Refusal as refusal:
+                replies[-1] = refusal.reply(reply)
+        return replies, named
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
@@ -92,21 +128,10 @@ class Endpoint:
         else:
             answers = await self._context.run_blocking(answerer.answer, requests, now_s)
         stage.note_question(now_s)
-        replies = []
-        named = []
-        for request, (reply, example) in zip(requests, answers, strict=True):
-            replies.append(reply)
-            if example is not None and warnings:
+        for reply, question in answers if warnings else ():
+            if question is not None:
                 reply["warnings"] = warnings
-            if example is not None and "id" in reply:
-                reader = answerer.reader
-                question = read_question(request, reader.zone)
-                try:
-                    asked = self._to_keep(question, example.rows, reader.spelling, now_s)
-                except Refusal as refusal:
-                    replies[-1] = refusal.reply(request)
-                else:
-                    named.append((reply, asked))
+        replies, named = self._find_named(answers, answerer.reader, self._find_jump(), now_s)
         if named and self._ids is not None:
             await self._ids.add(named)
         return replies
@@ -143,11 +168,19 @@ class Endpoint:
         await self._ids.add(named)
         return replies
 
-    def _to_keep(self, question: Question, inputs: list[Row], spelling: str, now_s: float) -> Asked:
+    def _to_keep(
+        self,
+        question: Question,
+        inputs: list[Row],
+        spelling: str,
+        now_s: float,
+        jump: tuple[int, int] | None = None,
+    ) -> Asked:
+        """jump: see `NodeStart.find_jump`. Other threads than the node's have to give it."""
         stage = self._stage
         rows = stage.rows_to_store(question, inputs)
         time_s, _ = find_time(question, stage.given.zone)
-        jump = self._context.environment.start.find_jump(now_s)
+        jump = jump or self._context.environment.start.find_jump(now_s)
         as_given = mark_question(question, stage.targets, stage.given.zone, jump)
         return Asked(rows, now_s, spelling, time_s, as_given)
 
@@ -274,6 +307,11 @@ class Endpoint:
         """Store the ids that wait."""
         if self._ids is not None:
             await self._ids.save()
+
+    def refuse_offers(self) -> None:
+        """From now on, no other thread adds an id."""
+        if self._ids is not None:
+            self._ids.refuse_offers()
 
     def close(self) -> None:
         self._stage.close()

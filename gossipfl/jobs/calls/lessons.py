@@ -11,13 +11,14 @@ from typing import Any, Final, NamedTuple
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX, Row
+from gossipfl.data.preprocessing.conversion import NUMBER_MAX
+from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.marks import AsGiven, as_meant, mark_given
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
-from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
-from gossipfl.jobs.calls.reading import PLANS_MAX, UNFIT, Reader
+from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
+from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import (
     Question,
     Truth,
@@ -30,6 +31,8 @@ from gossipfl.sources.lessons.results.store import Overflow
 
 # Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
+# Sets of names whose meaning is remembered.
+NAME_SETS_MAX: Final = 16
 
 Remarks = tuple[list[str], str]
 """For a receipt: the names of the readings that are not stored, and a note or ""."""
@@ -142,7 +145,7 @@ def _without_attachments(row: Row, parts: set[str], inputs: Collection[str]) -> 
     return {key: cell for key, cell in row.items() if key not in parts or key in inputs}
 
 
-@lru_cache(maxsize=PLANS_MAX)
+@lru_cache(maxsize=NAME_SETS_MAX)
 def _choose_names(keys: tuple[str, ...], unwanted: tuple[str, ...]) -> list[str]:
     left_out = {*map(Names(keys).find, unwanted)}
     return [x for x in keys if 0 < len(x) <= TEXT_MAX and x.isprintable() and x not in left_out]

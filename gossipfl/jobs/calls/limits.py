@@ -11,6 +11,9 @@ EXPLAINED_MAX: Final = 16  # in one batch
 TEXT_MAX: Final = 128
 # Requests a second, of all callers together. Each of a batch counts.
 RATE_MAX: Final = 20_000
+# Seconds of requests that a burst can have. Answers in callers' threads leave room for batches.
+BURST_S: Final = 1.0
+THREADS_BURST_S: Final = 0.5
 # Calls that wait for their turn: batches, reasons and results. A web server has up to 100 threads.
 QUEUED_MAX: Final = 128
 # Readings of one row.
@@ -18,8 +21,11 @@ READINGS_MAX: Final = 1024
 # Ids that wait for a result, and their readings together, for each machine and model.
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000
+# The call with which the node's own process has an answerer published.
+PUBLISH: Final = "publish"
 Document = dict[str, Any]
 UNAVAILABLE: Final = HTTPStatus.SERVICE_UNAVAILABLE
+UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 
 
 class Refusal(DataError):

@@ -6,7 +6,7 @@ from http import HTTPStatus
 from attrs import evolve
 
 from gossipfl.answers.assessing.assessment import assess_like
-from gossipfl.answers.assessing.one_row import Units
+from gossipfl.answers.assessing.in_kernel import Units
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.data.format import FileFormat
 from gossipfl.errors import StateError
@@ -22,7 +22,7 @@ from gossipfl.sources.taught import Taught
 
 
 class CorrectedAnswerers:
-    """Those of one model. A correction only adds units, until a row needs the general code."""
+    """Those of one model. A correction only adds units, until NumPy needs the whole model."""
 
     def __init__(self, plain: Answerer) -> None:
         assert isinstance(plain.model, TrainedModel)

@@ -8,8 +8,9 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, quantiles
+from gossipfl.data.preprocessing.conversion import NUMBER_MAX
 from gossipfl.data.preprocessing.labels import label_text
-from gossipfl.data.preprocessing.named_rows import MOMENT, NUMBER_MAX
+from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.limits import Document

@@ -6,12 +6,16 @@ from typing import Final
 from attrs import define
 
 from gossipfl.jobs.calls.answerer import Answerer
+from gossipfl.jobs.calls.limits import Document
+from gossipfl.jobs.calls.requests import Question
 from gossipfl.sources.taught import Taught
 
 # Seconds after which the node looks again for what no stamp shows, such as a fading correction.
 FRESH_S: Final = 1.0
 # For this time, a caller can look itself. That takes a tenth of a trip to the node's thread.
 LASTS_S: Final = 30.0
+# Replies with their questions, or with None if they are refusals.
+Answered = list[tuple[Document, Question | None]]
 
 
 @define(eq=False, kw_only=True)
@@ -20,6 +24,8 @@ class Published:
 
     stamp, since_s: the result of `read_stamp`, and the Unix time, when it was published.
     has_lasted: whether all that no stamp shows is as it was.  checked_s: when that last held.
+    keep_ids: lets the questions with an id wait for their results, at this Unix time. It returns
+        the replies, or None if only the node's thread can do that.
     """
 
     answerer: Answerer
@@ -30,6 +36,7 @@ class Published:
     since_s: float
     has_lasted: Callable[[], bool]
     checked_s: float
+    keep_ids: Callable[[Answered, float], list[Document] | None] = lambda *_: None
 
     def is_present(self, now_s: float) -> bool:
         if not 0 <= now_s - self.checked_s < FRESH_S:
@@ -37,3 +44,12 @@ class Published:
                 return False
             self.checked_s = now_s
         return self.read_stamp() == self.stamp
+
+    def complete(self, replies: list[Document], now_s: float) -> list[Document]:
+        """Add the warnings, and note the time of the answers."""
+        if self.taught is not None:
+            self.taught.called_s = now_s
+        for reply in replies if self.warnings else ():
+            if "error" not in reply:
+                reply["warnings"] = [*self.warnings]
+        return replies

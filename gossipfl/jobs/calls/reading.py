@@ -1,78 +1,68 @@
 """Makes a model's inputs from readings by name, as the device's own files are read."""
 
-import math
-from http import HTTPStatus
-from typing import Final, NamedTuple
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.words import FLAGS, Names, is_missing, name_key
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.conversion import NO_TIMES, States
 from gossipfl.data.preprocessing.named_rows import (
     MOMENT,
-    NUMBER_MAX,
     Row,
+    local_seconds,
     own_inputs,
     rows_needed,
     table_of,
 )
-from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows, make_lane
-from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.records.documents.layouts import time_key
-from gossipfl.data.results.matching import Cell
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
-from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, Document, Refusal
-from gossipfl.jobs.calls.requests import Question, read_time
+from gossipfl.jobs.calls.cells import as_block, read_cell, refuse_cell
+from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
+from gossipfl.jobs.calls.plans import Plan, Plans, Spelling
+from gossipfl.jobs.calls.requests import Question, read_readings, read_time
+from gossipfl.jobs.calls.values import SCALARS, as_json
+from gossipfl.kernels import engine
+from gossipfl.kernels.reference.cells import GAP, TOO_LARGE
 from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.tasks.registry import task_of
 
-# Sets of names whose meaning is remembered, and further names that a row can have.
-PLANS_MAX: Final = 16
+# Further names that a row can have.
 IGNORED_MAX: Final = 256
-# With more further names, only its JSON shows whether a row is within the size of a call.
-PLAIN_IGNORED_MAX: Final = 64
-# The cells that JSON leaves as they are.
-_PLAIN: Final = frozenset({float, int, bool, str, type(None), np.float64})
-# JSON has the same number for these cells of NumPy and pandas.
-_SCALARS: Final = frozenset(
-    {np.float32, np.int64, np.int32, np.int16, np.uint16, np.uint8, np.bool_}
-)
-UNFIT: Final = HTTPStatus.UNPROCESSABLE_ENTITY
 RENAMED: Final = (
     "If they have new names, set `columns` for the node. For other readings, give it a new `state`"
 )
 
 
-class Example(NamedTuple):
-    """rows: the checked readings.  inputs: f32[inputs].
+class Examples(NamedTuple):
+    """inputs: f32[n, inputs].  states: u8[n, columns], of the cells in each newest row.
 
-    gaps: the cluster's names of the columns without a reading.
-    ignored: the keys that are no inputs.
-    is_plain: whether it is one complete row of ordinary readings.
+    ignored: the keys of each that are no inputs.
+    refusals: by their places. Their inputs and states are 0.
     """
 
-    rows: list[Row]
     inputs: Float32Array
-    gaps: list[str]
-    ignored: list[str]
-    is_plain: bool = False
+    states: States
+    ignored: list[list[str]]
+    refusals: dict[int, Refusal]
 
 
-class _Plan(NamedTuple):
-    lanes: list[Lane]
-    ignored: list[str]
-    plain: PlainRows
-    is_small: bool
+# The rows of one spelling: their places, their cells one after the other, and their times.
+_Block = tuple[list[int], list[Any], list[float]]
 
 
 class Reader:
-    """It outlasts the models of one schema.  inputs: see `own_inputs`."""
+    """It outlasts the models of one schema, and all threads can use it.
+
+    inputs: see `own_inputs`.
+    """
 
     def __init__(self, schema: Schema, given: FileFormat) -> None:
         self.schema = schema
@@ -84,98 +74,144 @@ class Reader:
         self.written_names = given.written_names(schema)
         self.rows_needed = rows_needed(schema)
         self._builder = task_of(schema).builder
-        self._plans: dict[tuple[str, ...], _Plan] = {}
-        has_clock = any(rule.kind == "clock" for rule in schema.rules)
-        self._needs_times = has_clock or bool(given.known.steps)
+        self._plans = Plans(schema, given)
+        self.change_of = self._plans.change_of
+        self._clocks = [place for place, rule in enumerate(schema.rules) if rule.kind == "clock"]
+        self._names_max = len(self.inputs) + IGNORED_MAX
 
-    def read(self, question: Question, scale: Scale | None, now_s: float) -> Example:
-        """scale: `UsableModel.row_scale`. Raises Refusal."""
-        rows, plan = self._check(question, now_s)
-        if inputs := plan.plain.convert(rows[0], scale):
-            return Example(rows, np.array(inputs, np.float32), [], plan.ignored, True)
-        return self._read_as_file(rows, plan, scale)
+    def read(
+        self,
+        readings: Sequence[Any],
+        scale: Scale | None,
+        now_s: float,
+        times_s: Sequence[float | None] = (),
+    ) -> Examples:
+        """An example for the "readings" of each request. None depends on the others.
 
-    def read_plain(
-        self, readings: Document, scale: Scale | None, now_s: float
-    ) -> tuple[list[float], list[str]] | None:
-        """The inputs and the ignored keys of a plain `Example`, from any dict of a program.
-
-        None for all other rows, and for those that `read` refuses.
+        scale: `UsableModel.row_scale`.  times_s: the "time" of each request, if any has one.
+        Raises DataError for an object without a form in JSON.
         """
-        keys = tuple(readings)
-        if not _PLAIN.issuperset(map(type, readings.values())):
-            readings = {key: x.item() if type(x) in _SCALARS else x for key, x in readings.items()}
-            if not _PLAIN.issuperset(map(type, readings.values())):
-                return None
-        try:
-            plan = self._plans.get(keys) or self._plan_if_small(keys)
-            if plan is None or not plan.is_small:
-                return None
-            if plan.ignored and not all(_is_short(readings[key]) for key in plan.ignored):
-                return None
-            row = {lane.key: _cell(readings, lane) for lane in plan.lanes}
-            if self._needs_times:
-                row[MOMENT] = self._stated_time(readings) or now_s
-        except Refusal:
-            return None
-        inputs = plan.plain.convert(row, scale) if plan.lanes else None
-        return (inputs, plan.ignored) if inputs else None
+        if self.rows_needed > 1:
+            return self._read_windows(readings, scale, now_s, times_s)
+        blocks: dict[Spelling, _Block] = {}
+        ignored: list[list[str]] = []
+        refusals = {}
+        needs_times = self._plans.needs_times
+        for place, given in enumerate(readings):
+            try:
+                row, plan, cells = self._read_row(given)
+                time_s = None
+                if needs_times:
+                    time_s = (times_s and times_s[place]) or self._stated_time(row) or now_s
+                    for column in self._clocks:
+                        cells[column] = local_seconds(time_s, self.zone)
+            except Refusal as refusal:
+                refusals[place] = refusal
+                ignored.append([])
+                continue
+            ignored.append(plan.ignored)
+            if (block := blocks.get(plan.spelling)) is None:
+                block = blocks[plan.spelling] = [], [], []
+            block[0].append(place)
+            block[1].extend(cells)
+            if time_s is not None:
+                block[2].append(time_s)
+        return self._convert(blocks, scale, ignored, refusals)
 
-    def _plan_if_small(self, keys: tuple[str, ...]) -> _Plan | None:
-        return self._plan(keys) if self._is_small(keys) else None
+    def gaps_of(self, states: States) -> dict[str, Mask]:
+        """`Inputs.gaps` for `Examples.states`."""
+        gaps = states == GAP
+        names = self.schema.row_columns
+        return {names[column]: gaps[:, column] for column in gaps.any(0).nonzero()[0].tolist()}
 
-    def _is_small(self, keys: tuple[str, ...]) -> bool:
-        are_few = len(keys) <= len(self.inputs) + PLAIN_IGNORED_MAX
-        return are_few and all(type(key) is str and len(key) <= TEXT_MAX for key in keys)
+    def _read_row(self, row: Any) -> tuple[Document, Plan, list[Any]]:
+        """The flat row, its plan, and a number or None for each column. Raises Refusal."""
+        plan = self._plans.known.get(tuple(row)) if type(row) is dict else None
+        if plan is None or not SCALARS.issuperset(kinds := {*map(type, row.values())}):
+            row, plan = self._open(as_json(row))
+            kinds = {str}
+        elif len(row) > self._names_max:
+            raise _refuse_names()
+        cells = [*map(row.get, plan.keys)]
+        for column, slots in plan.spelling.texts:
+            cells[column] = slots[cells[column]]
+        if str in kinds and str in map(type, cells):
+            pairs = zip(cells, plan.spelling.lanes, strict=True)
+            cells = [read_cell(cell, lane) if type(cell) is str else cell for cell, lane in pairs]
+        return row, plan, cells
 
-    def check(self, question: Question, now_s: float) -> list[Row]:
-        """The readings that the model takes. Raises Refusal."""
-        return self._check(question, now_s)[0]
+    def _open(self, readings: Any) -> tuple[Document, Plan]:
+        question = read_readings(readings)
+        return question.rows[-1], self._plan_for(question)
 
-    def find_misnamed(self, row: Document) -> tuple[list[str], list[str]]:
-        """The inputs that a row does not name, and its names that are no inputs. Raises Refusal."""
-        plan = self._plan(tuple(row))
-        if len(plan.lanes) == len(self.inputs):
-            return [], plan.ignored
-        find = Names(row).find
-        return [name for name in self.inputs if find(name) is None], plan.ignored
+    def _convert(
+        self,
+        blocks: dict[Spelling, _Block],
+        scale: Scale | None,
+        ignored: list[list[str]],
+        refusals: dict[int, Refusal],
+    ) -> Examples:
+        parts = []
+        for spelling, (places, cells, times_s) in blocks.items():
+            try:
+                conversion = spelling.conversion(scale)
+            except Refusal as refusal:
+                refusals.update(dict.fromkeys(places, refusal))
+                continue
+            block = as_block(cells, len(spelling.lanes))
+            times = np.array(times_s) if times_s else NO_TIMES
+            inputs, states, unfit = conversion.convert_rows(block, times, engine.cells())
+            if unfit:
+                refusals.update(self._refuse_unfit(spelling, places, states))
+            if len(places) == len(ignored) and not unfit:
+                return Examples(inputs, states, ignored, refusals)
+            parts.append((places, inputs, states))
+        examples = self._make_room(ignored, refusals)
+        for places, inputs, states in parts:
+            examples.inputs[places] = inputs
+            examples.states[places] = states
+        examples.inputs[[*refusals]] = 0
+        examples.states[[*refusals]] = 0
+        return examples
 
-    def _check(self, question: Question, now_s: float) -> tuple[list[Row], _Plan]:
-        if len(question.rows) != self.rows_needed:
-            wanted = f"a list of {self.rows_needed} successive rows, the newest last"
-            if self.rows_needed == 1:
-                wanted = "one row; for more, send a list of requests"
-            raise Refusal("readings", f"this model takes {wanted}", UNFIT)
-        keys = tuple(dict.fromkeys(key for row in question.rows for key in row))
-        if len(keys) > len(self.inputs) + (READINGS_MAX if question.opened else IGNORED_MAX):
-            raise Refusal("readings", f"more than {IGNORED_MAX} of them are no inputs", UNFIT)
-        plan = self._plan(keys)
-        if question.opened:
-            self._check_opened(question)
-            plan = plan._replace(ignored=question.name_ignored(plan.ignored))
-        rows = [{lane.key: _cell(row, lane) for lane in plan.lanes} for row in question.rows]
-        if all(cell is None for cell in rows[-1].values()):
-            raise self._without_readings()
-        if self._needs_times:
-            step_s = self.schema.step_s or (self.schema.grid.step_s if self.schema.grid else 1.0)
-            time_s = question.time_s or self._stated_time(question.rows[-1]) or now_s
-            for age, row in enumerate(reversed(rows)):
-                row[MOMENT] = time_s - age * step_s
-        return [*rows], plan
+    def _make_room(self, ignored: list[list[str]], refusals: dict[int, Refusal]) -> Examples:
+        inputs = np.zeros((len(ignored), self.schema.inputs), np.float32)
+        states = np.zeros((len(ignored), len(self.schema.rules)), np.uint8)
+        return Examples(inputs, states, ignored, refusals)
 
-    def _check_opened(self, question: Question) -> None:
-        """An object can stand for one input only if it is a value with its unit."""
-        find = Names(question.rows[-1]).find
-        for lane in self._plan(question.opened).lanes:
-            if find(lane.key) is None:
-                raise _refuse_cell(lane)
+    def _refuse_unfit(
+        self, spelling: Spelling, places: list[int], states: States
+    ) -> dict[int, Refusal]:
+        is_empty = (np.delete(states, self._clocks, axis=1) == GAP).all(1)
+        empty = (places[row] for row in np.flatnonzero(is_empty))
+        refusals = dict.fromkeys(empty, self._without_readings())
+        for row, column in np.argwhere(states == TOO_LARGE).tolist():
+            refusals.setdefault(places[row], refuse_cell(spelling.lanes[column]))
+        return refusals
 
-    def _stated_time(self, row: Document) -> float | None:
-        """A whole row of a log has its time among its readings."""
-        key = time_key(row)
-        return None if key is None or key in self.inputs else read_time(row, key, self.zone)
+    def _read_windows(
+        self,
+        readings: Sequence[Any],
+        scale: Scale | None,
+        now_s: float,
+        times_s: Sequence[float | None],
+    ) -> Examples:
+        """Each request has successive rows, which are a table of their own."""
+        examples = self._make_room([[] for _ in readings], {})
+        for place, given in enumerate(readings):
+            try:
+                question = read_readings(as_json(given), times_s[place] if times_s else None)
+                rows, plan = self._check(question, now_s)
+                examples.inputs[place], gaps = self._read_window(rows, scale)
+            except Refusal as refusal:
+                examples.refusals[place] = refusal
+            else:
+                examples.ignored[place] = plan.ignored
+                examples.states[place] = [GAP * (x in gaps) for x in self.schema.row_columns]
+        return examples
 
-    def _read_as_file(self, rows: list[Row], plan: _Plan, scale: Scale | None) -> Example:
+    def _read_window(self, rows: list[Row], scale: Scale | None) -> tuple[Float32Array, set[str]]:
+        """The inputs, and the columns without a reading in the newest row."""
         try:
             read = self._builder.inputs(table_of(rows, self.inputs), self.given, scale)
         except DataError as error:
@@ -184,8 +220,60 @@ class Reader:
             raise self._without_readings()
         if read.rows[-1] != len(rows) - 1:
             raise Refusal("readings", "the newest row lacks a reading that the model needs", UNFIT)
-        gaps = [name for name, flags in read.gaps.items() if flags[-1]]
-        return Example(rows, read.values[-1], gaps, plan.ignored)
+        return read.values[-1], {name for name, flags in read.gaps.items() if flags[-1]}
+
+    def check(self, question: Question, now_s: float) -> list[Row]:
+        """The readings that the model takes. Raises Refusal."""
+        return self._check(question, now_s)[0]
+
+    def find_misnamed(self, row: Document) -> tuple[list[str], list[str]]:
+        """The inputs that a row does not name, and its names that are no inputs. Raises Refusal."""
+        plan = self._plans.find(tuple(row))
+        if len(plan.lanes) == len(self.inputs):
+            return [], plan.ignored
+        find = Names(row).find
+        return [name for name in self.inputs if find(name) is None], plan.ignored
+
+    def _check(self, question: Question, now_s: float) -> tuple[list[Row], Plan]:
+        plan = self._plan_for(question)
+        lanes = plan.lanes
+        rows = [{x.key: read_cell(row.get(x.key), x) for x in lanes} for row in question.rows]
+        if all(cell is None for cell in rows[-1].values()):
+            raise self._without_readings()
+        if self._plans.needs_times:
+            step_s = self.schema.step_s or (self.schema.grid.step_s if self.schema.grid else 1.0)
+            time_s = question.time_s or self._stated_time(question.rows[-1]) or now_s
+            for age, row in enumerate(reversed(rows)):
+                row[MOMENT] = time_s - age * step_s
+        return [*rows], plan
+
+    def _plan_for(self, question: Question) -> Plan:
+        rows = question.rows
+        if len(rows) != self.rows_needed:
+            wanted = f"a list of {self.rows_needed} successive rows, the newest last"
+            if self.rows_needed == 1:
+                wanted = "one row; for more, send a list of requests"
+            raise Refusal("readings", f"this model takes {wanted}", UNFIT)
+        keys = tuple(rows[0] if len(rows) == 1 else {key: None for row in rows for key in row})
+        if len(keys) > len(self.inputs) + (READINGS_MAX if question.opened else IGNORED_MAX):
+            raise _refuse_names()
+        plan = self._plans.find(keys)
+        if not question.opened:
+            return plan
+        self._check_opened(question)
+        return plan._replace(ignored=question.name_ignored(plan.ignored))
+
+    def _check_opened(self, question: Question) -> None:
+        """An object can stand for one input only if it is a value with its unit."""
+        find = Names(question.rows[-1]).find
+        for lane in self._plans.find(question.opened).lanes:
+            if find(lane.key) is None:
+                raise refuse_cell(lane)
+
+    def _stated_time(self, row: Document) -> float | None:
+        """A whole row of a log has its time among its readings."""
+        key = time_key(row)
+        return None if key is None or key in self.inputs else read_time(row, key, self.zone)
 
     def _without_readings(self) -> Refusal:
         pairs = self.written_names.items()
@@ -193,26 +281,6 @@ class Reader:
         names = first_names(inputs, 12)
         reason = f"none of the model's inputs has a reading: {names}. {RENAMED}"
         return Refusal("readings", reason, UNFIT)
-
-    def _plan(self, keys: tuple[str, ...]) -> _Plan:
-        if (plan := self._plans.get(keys)) is not None:
-            return plan
-        written = Names(key for key in keys if len(key) <= TEXT_MAX or key in self.inputs)
-        lanes = {}
-        for name, rule in self.schema.named_rules.items():
-            own = self.own_names.get(name, name)
-            key = written.find(own) if own in self.inputs else None
-            if key is not None and (key == own or key not in self.inputs):
-                lanes[name] = Lane(key, rule, *self.change_of(key, name))
-        used: set[str | None] = {lane.key for lane in lanes.values()}
-        if self._needs_times:
-            used.add(time_key(dict.fromkeys(keys)))
-        if len(self._plans) >= PLANS_MAX:
-            self._plans = {}
-        ignored = [key for key in keys if key not in used]
-        plain = PlainRows(self.schema, self.given, lanes)
-        plan = self._plans[keys] = _Plan([*lanes.values()], ignored, plain, self._is_small(keys))
-        return plan
 
     def unit_of(self, name: str) -> str:
         """The device's unit for a column of the cluster, or "" if it is unknown."""
@@ -222,46 +290,6 @@ class Reader:
         (column,) = with_units([number_column(self.written_names[name], np.zeros(1))], self.given)
         return column.measured_in or rule.unit
 
-    def change_of(self, key: str, name: str) -> tuple[float, float]:
-        """Factor and shift from a reading with this key to the cluster's column. Raises Refusal."""
-        try:
-            return make_lane(key, name, self.schema.named_rules[name], self.given)[2:]
-        except DataError as error:
-            raise Refusal(f"readings.{key}", str(error), UNFIT) from None
 
-
-def _cell(row: Document, lane: Lane) -> Cell:
-    """A number, the text of a category, or None. Raises Refusal."""
-    value = row.get(lane.key)
-    if type(value) is float and abs(value) <= NUMBER_MAX:
-        return value
-    rule = lane.rule
-    if isinstance(value, str) and len(value) <= TEXT_MAX:
-        if value not in rule.values and is_missing(value):
-            return None
-        if rule.kind == "category":
-            return value
-        value = _number_in(value, rule)
-    if value is None or (isinstance(value, float) and math.isnan(value)):
-        return None
-    if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
-        return float(value)
-    raise _refuse_cell(lane)
-
-
-def _is_short(value: object) -> bool:
-    if isinstance(value, str):
-        return len(value) <= TEXT_MAX
-    return not isinstance(value, int) or abs(value) <= NUMBER_MAX
-
-
-def _refuse_cell(lane: Lane) -> Refusal:
-    wanted = {"category": "a short text", "flag": "true or false"}.get(lane.rule.kind, "a number")
-    return Refusal(f"readings.{lane.key}", f"must be {wanted}, or null if it is missing", UNFIT)
-
-
-def _number_in(text: str, rule: ColumnRule) -> float | str:
-    try:
-        return float(text)
-    except ValueError:
-        return FLAGS.get(name_key(text), text) if rule.kind == "flag" else text
+def _refuse_names() -> Refusal:
+    return Refusal("readings", f"more than {IGNORED_MAX} of them are no inputs", UNFIT)

@@ -15,7 +15,6 @@ from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Docum
 from gossipfl.jobs.calls.nested import flatten_row
 
 QUESTION_KEYS: Final = ("readings", "id", "explain", "range", "time", "machine", "task")
-_PLAIN_KEYS: Final = frozenset(QUESTION_KEYS) - {"id", "time"}
 TRUTH_KEYS: Final = (
     "value",
     "readings",
@@ -94,12 +93,6 @@ def wants_reasons(request: object) -> bool:
     return isinstance(request, dict) and request.get("explain") is True
 
 
-def is_plain_question(request: object) -> bool:
-    """Whether it has no id, time or reasons, so that any thread can answer it."""
-    has_plain_keys = isinstance(request, dict) and _PLAIN_KEYS.issuperset(request)
-    return has_plain_keys and _as_object(request).get("explain", False) is False
-
-
 def read_address(request: object) -> tuple[str, str]:
     """The task and the machine, or "" for the usual task and the only machine."""
     fields = _as_object(request)
@@ -113,10 +106,7 @@ def read_address(request: object) -> tuple[str, str]:
 def read_question(request: object, zone: tzinfo | None) -> Question:
     """zone: of times without an offset; None for the system's."""
     fields = _as_object(request)
-    readings = fields.get("readings")
-    rows: list[Any] = readings if isinstance(readings, list) else [readings]
-    if not rows or not all(isinstance(row, dict) for row in rows):
-        raise Refusal("readings", 'give them by name, as in {"readings": {"flow": 8.2}}')
+    rows = _as_rows(fields.get("readings"))
     _check_keys(fields, QUESTION_KEYS)
     explains = fields.get("explain", False)
     if not isinstance(explains, bool):
@@ -126,10 +116,33 @@ def read_question(request: object, zone: tzinfo | None) -> Question:
         raise Refusal("range", "must be a percentage from 50 to 99")
     time_s = read_time(fields, "time", zone) if "time" in fields else None
     written_s = read_written_time(fields, "time") if "time" in fields else None
+    return _flatten(rows, _read_id(fields), explains, level, time_s, written_s)
+
+
+def read_readings(readings: object, time_s: float | None = None) -> Question:
+    """That of a request with only these "readings"."""
+    return _flatten(_as_rows(readings), None, False, USUAL_LEVEL, time_s, None)
+
+
+def _as_rows(readings: Any) -> list[Document]:
+    if isinstance(readings, dict):
+        return [readings]
+    if isinstance(readings, list) and readings and all(isinstance(row, dict) for row in readings):
+        return readings
+    raise Refusal("readings", 'give them by name, as in {"readings": {"flow": 8.2}}')
+
+
+def _flatten(
+    rows: list[Document],
+    name: str | int | None,
+    explains: bool,
+    level: float,
+    time_s: float | None,
+    written_s: float | None,
+) -> Question:
     flat = [*map(flatten_row, rows)]
     _, opened, parts, left_out = flat[-1]
     rows = [row.readings for row in flat]
-    name = _read_id(fields)
     return Question(rows, name, explains, level, time_s, opened, parts, left_out, written_s)
 
 

@@ -11,18 +11,19 @@ import trio
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import find_name
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.calls.endpoint import Endpoint
-from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, Document, Refusal
+from gossipfl.jobs.calls.limits import BURST_S, PUBLISH, QUEUED_MAX, RATE_MAX, Document, Refusal
 from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.requests import (
-    USUAL_LEVEL,
     decode,
-    is_plain_question,
+    is_level,
     read_address,
+    read_time,
     split_batch,
     wants_reasons,
 )
+from gossipfl.jobs.calls.values import as_json
 from gossipfl.jobs.running import RunningJob
 from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.status_socket import Answer, Query
@@ -34,9 +35,6 @@ SAVE_S: Final = 60.0
 PAUSE_MIN_S: Final = 0.05
 # The spellings of tasks and machines for which an answerer is published.
 ADDRESSES_MAX: Final = 256
-# Seconds of requests that a burst can have. Answers in callers' threads leave room for batches.
-BURST_S: Final = 1.0
-THREADS_BURST_S: Final = 0.5
 Address = tuple[str, str]  # task and machine, as given
 Reply = Document | list[Document]
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
@@ -88,58 +86,116 @@ class Calls:
         self._find_machine = find_machine
         self._endpoints: dict[tuple[RunningJob, str], Endpoint] = {}
         self._load = Load()
-        self._clock = jobs[0].context.environment.wall_clock
+        self.clock = jobs[0].context.environment.wall_clock
         self._published: dict[Address, Published] = {}
         self._asked: set[Address] = set()  # since the last lesson
         self._was_asked = trio.Event()
+        self._token = trio.lowlevel.current_trio_token()
         self._calls = {"predict": self._predict, "learn": self._learn, "describe": self._describe}
 
-    def answer_plain(
-        self, readings: Any, level: Any, task: Any, machine: Any, burst_s: float = THREADS_BURST_S
-    ) -> Document | None:
-        """The reply of a published answerer, in any thread. None if the request needs `call`.
-
-        Raises Refusal only for the load.
-        """
-        if type(task) is not str or type(machine) is not str:
+    def find_published(self, task: Any, machine: Any, now_s: float) -> Published | None:
+        """The present one, in any thread.  task, machine: None means the usual one."""
+        address = "" if task is None else task, "" if machine is None else machine
+        if type(address[0]) is not str or type(address[1]) is not str:
             return None
-        address = task, machine
         published = self._published.get(address)
-        now_s = self._clock()
         if published is None or not published.is_present(now_s):
             return None
-        reply = published.answerer.answer_plain(readings, level, now_s)
-        if reply is None:
-            return None
-        self._load.admit(1, burst_s)
         self._asked.add(address)
-        if published.taught is not None:
-            published.taught.called_s = now_s
-        if published.warnings:
-            reply["warnings"] = [*published.warnings]
-        return reply
+        return published
 
-    async def call(self, name: str, body: bytes) -> Reply:
-        """The reply to the JSON of "predict", "learn" or "describe". A refusal is a reply too."""
+    def answer_rows(
+        self,
+        rows: list[Any],
+        level: Any,
+        explains: Any,
+        when: Any,
+        task: Any,
+        machine: Any,
+        burst_s: float,
+    ) -> Reply | None:
+        """The replies of a published answerer to a program's readings, in any thread.
+
+        when: the "time" of all rows, or None.
+        A single reply is a refusal for the load. None if they need `call`. Raises DataError.
+        """
+        now_s = self.clock()
+        published = self.find_published(task, machine, now_s)
+        if published is None or not is_level(level) or type(explains) is not bool:
+            return None
+        answerer = published.answerer
+        times_s: Sequence[float] = ()
+        if when is not None:
+            try:
+                time_s = read_time({"time": as_json(when)}, "time", answerer.reader.zone)
+            except DataError:  # each row has its own, or gets a refusal
+                return None
+            times_s = [time_s] * len(rows)
+        try:
+            self._load.admit(len(rows), burst_s)
+        except Refusal as refusal:
+            return refusal.reply()
+        replies = answerer.answer_rows(rows, level, explains, now_s, times_s)
+        return published.complete(replies, now_s)
+
+    def answer_requests(self, document: Any, burst_s: float) -> Reply | None:
+        """The same for the document of a "predict" that has one task and one machine."""
+        requests = document if isinstance(document, list) else [document]
+        try:
+            addresses = {*map(read_address, requests)}
+        except Refusal:
+            return None
+        now_s = self.clock()
+        published = self.find_published(*addresses.pop(), now_s) if len(addresses) == 1 else None
+        if published is None:
+            return None
+        try:
+            self._load.admit(len(requests), burst_s)
+        except Refusal as refusal:
+            return refusal.reply(document)
+        replies = published.keep_ids(published.answerer.answer(requests, now_s), now_s)
+        if replies is None:
+            self._load.admit(-len(requests), math.inf)  # `call` counts them
+            return None
+        if not self._was_asked.is_set() and any("id" in reply for reply in replies):
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(self._note_call, idempotent=True)
+        published.complete(replies, now_s)
+        return replies if isinstance(document, list) else replies[0]
+
+    async def call(self, name: str, body: object) -> Reply:
+        """The reply to "predict", "learn" or "describe". A refusal is a reply too.
+
+        body: bytes of JSON, or what they would give. The call PUBLISH takes a task and a machine.
+        """
         document = None
         try:
-            document = decode(body)
-            if name == "predict" and (reply := self._answer_if_plain(document)):
+            document = decode(body) if isinstance(body, bytes) else body
+            if name == PUBLISH:
+                self._publish_asked(document)
+                return {}
+            is_short = name == "predict" and not (
+                isinstance(document, list) or wants_reasons(document)
+            )
+            if is_short and (reply := self.answer_requests(document, BURST_S)):
                 return reply
             requests = split_batch(document)
             self._load.admit(len(requests))
             replies = await self._calls[name](requests)
         except Refusal as refusal:
             return refusal.reply(document)
-        self._was_asked.set()
+        self._note_call()
         return replies if isinstance(document, list) else replies[0]
 
-    def _answer_if_plain(self, request: Any) -> Document | None:
-        if not is_plain_question(request):
-            return None
-        level = request.get("range", USUAL_LEVEL)
-        address = request.get("task", ""), request.get("machine", "")
-        return self.answer_plain(request.get("readings"), level, *address, BURST_S)
+    def _note_call(self) -> None:
+        self._was_asked.set()
+
+    def _publish_asked(self, request: object) -> None:
+        """Raises Refusal."""
+        address = read_address(request)
+        self._publish(address, self._endpoint_at(*address))
+        if address in self._published:
+            self._asked.add(address)
 
     def _publish(self, address: Address, endpoint: Endpoint) -> None:
         if len(self._published) >= ADDRESSES_MAX:
@@ -178,6 +234,8 @@ class Calls:
                 await self._save()
         finally:
             self._published = {}
+            for endpoint in self._endpoints.values():
+                endpoint.refuse_offers()
             await self._save()
             for endpoint in self._endpoints.values():
                 endpoint.close()
@@ -189,18 +247,17 @@ class Calls:
                 await endpoint.save()
 
     async def _predict(self, requests: list[Any]) -> list[Document]:
-        if len(requests) != 1 or wants_reasons(requests[0]):
-            return await self._in_turn(lambda endpoint, own: endpoint.predict(own), requests)
-        try:
-            address = read_address(requests[0])
-            endpoint = self._endpoint_at(*address)
-            replies = await endpoint.predict(requests, is_quick=True)
-        except Refusal as refusal:
-            return [refusal.reply(requests[0])]
-        if is_plain_question(requests[0]):
-            self._publish(address, endpoint)
-            if address in self._published:
-                self._asked.add(address)
+        if len(requests) == 1 and not wants_reasons(requests[0]):
+            try:
+                endpoint = self._endpoint_at(*read_address(requests[0]))
+                replies = await endpoint.predict(requests, is_quick=True)
+            except Refusal as refusal:
+                return [refusal.reply(requests[0])]
+        else:
+            replies = await self._in_turn(lambda endpoint, own: endpoint.predict(own), requests)
+        for request in requests[:1]:
+            with suppress(Refusal):
+                self._publish_asked(request)
         return replies
 
     async def _learn(self, requests: list[Any]) -> list[Document]:

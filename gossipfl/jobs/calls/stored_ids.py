@@ -1,5 +1,6 @@
 """Connects the `WaitingIds` of one machine with its store of lessons."""
 
+import threading
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
@@ -10,7 +11,7 @@ import trio
 
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
-from gossipfl.jobs.calls.limits import Document, Refusal, is_id
+from gossipfl.jobs.calls.limits import BATCH_MAX, Document, Refusal, is_id
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.lessons.results.store import ResultStore
@@ -30,6 +31,36 @@ class StoredIds:
         self._store = store
         self._waiting: WaitingIds | None = None
         self._turn = trio.Lock()
+        self._offered: list[tuple[str, Asked]] = []
+        self._offering = threading.Lock()
+        self._takes_offers = True
+
+    def offer(self, questions: Sequence[tuple[Document, Asked]]) -> bool:
+        """Like `add`, in any thread. Returns False, with no effect, if they need `add`.
+
+        That is so for an id that gets a new meaning, which has to be on the disk before the reply.
+        """
+        waiting = self._waiting
+        named = [(str(reply["id"]), asked) for reply, asked in questions]
+        if waiting is None or not all(waiting.is_new(name) for name, _ in named):
+            return False
+        with self._offering:
+            if not self._takes_offers or len(self._offered) >= BATCH_MAX:
+                return False
+            self._offered += named
+        return True
+
+    def refuse_offers(self) -> None:
+        """Precedes the last `save`."""
+        with self._offering:
+            self._takes_offers = False
+
+    def _take_offered(self, waiting: WaitingIds) -> None:
+        with self._offering:
+            offered = self._offered
+            self._offered = []
+        for name, asked in offered:
+            waiting.add(name, asked, {})
 
     async def open(self) -> WaitingIds:
         if self._waiting is None:
@@ -39,6 +70,8 @@ class StoredIds:
                     path = self._store.path
                     waiting.earlier_s = self._earlier.setdefault(path, waiting.earlier_s)
                     self._waiting = waiting
+        if self._offered:
+            self._take_offered(self._waiting)
         return self._waiting
 
     def _read(self) -> WaitingIds:
@@ -92,6 +125,7 @@ class StoredIds:
         async with self._turn:
             if self._waiting is None:
                 return
+            self._take_offered(self._waiting)
             unsaved, ended = self._waiting.take_unsaved()
             if unsaved or ended:
                 with trio.CancelScope(shield=True), suppress(StateError):  # the journal reports it

@@ -79,6 +79,13 @@ class WaitingIds:
         """`Result.lot_s` of those ids that have lessons. The methods below need these."""
         return {name: lot_s for name in names if (lot_s := self._lots.get(name)) is not None}
 
+    def is_new(self, name: str) -> bool:
+        """Whether `add` would need no lessons, and give the id no new meaning."""
+        lot = self._waiting.get(name)
+        if lot:
+            return lot[0].lot_s > self.earlier_s
+        return self._lots.get(name) is None
+
     def add(self, name: str, asked: Asked, learnt: Learnt) -> Reuse | None:
         """Once an id is learnt, or the node was restarted, it can get a new meaning."""
         lot = self._waiting.get(name, [])

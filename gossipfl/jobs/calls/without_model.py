@@ -21,10 +21,10 @@ from gossipfl.jobs.calls.lessons import (
     name_values,
     read_cell,
 )
-from gossipfl.jobs.calls.limits import UNAVAILABLE, Document, Refusal
+from gossipfl.jobs.calls.limits import UNAVAILABLE, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.published import Published
-from gossipfl.jobs.calls.reading import UNFIT, Reader
+from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import (
     Question,
     Truth,

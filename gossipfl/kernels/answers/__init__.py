@@ -1,1 +1,1 @@
-"""The answer of a perceptron to one row, with its interval and its ranges."""
+"""The answers of a perceptron to rows, with their intervals and ranges."""

@@ -1,13 +1,16 @@
-"""The answer to one row. `reference/answers.py` names the arrays."""
+"""The answers to rows. `reference/answers.py` names the arrays."""
 
 from typing import Any
 
 from gossipfl.kernels.entry_points import checked
-from gossipfl.kernels.signatures import ANSWER_ROW
+from gossipfl.kernels.signatures import ANSWER_ROWS
 from gossipfl.kernels.toolchain.native import Kernel
 
-ROW_KERNEL = Kernel("answers.row.answer_row", ANSWER_ROW)
+ROWS_KERNEL = Kernel("answers.rows.answer_rows", ANSWER_ROWS)
 
 
-def answer_row(tables: Any, level: tuple[Any, float], row: Any, work: Any, out: Any) -> int:
-    return checked(ROW_KERNEL.call(*tables, *level, row, work, out), "answer_row")
+def answer_rows(
+    tables: Any, level: Any, rows: Any, states: Any, work: Any, excesses: Any, out: Any
+) -> int:
+    found = ROWS_KERNEL.call(*tables, *level, rows, states, work, excesses, out)
+    return checked(found, "answer_rows")

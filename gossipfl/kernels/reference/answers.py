@@ -1,4 +1,4 @@
-"""The answer to one row in NumPy. `answers/assessing/assessment.py` has the method."""
+"""The answers to rows in NumPy. `answers/assessing/assessment.py` has the method."""
 
 import itertools
 import math
@@ -6,10 +6,16 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from gossipfl.kernels.reference.cells import GAP, UNKNOWN
+from gossipfl.kernels.reference.imputation import ESTIMATED, HIGHEST, LOWEST, estimate
+
 # What the outputs mean. The probability of a DOUBTED class falls for readings out of range.
 VALUES, LABELS, CLASSES, DOUBTED_CLASSES = range(4)
-# Results: whether a reading is out of range, or whether float32 may not hold the numbers.
-INSIDE, BEYOND, TOO_LARGE = range(3)
+# Flags of a row: a reading is out of range, one is missing or an unknown text, or float32 may not
+# hold the numbers.
+BEYOND, REPLACED, TOO_LARGE = 1, 2, 4
+# The size of `work`, in multiples of the largest layer or of the further units.
+WORK_ROOMS = 18
 INPUT_MAX = 1e6
 OUTPUT_MAX = 1e37
 # Rows of `scales` and of `targets`.
@@ -24,7 +30,7 @@ class Tables(NamedTuple):
     scales: f64[4, w]. A reading becomes (x - MEAN) * FACTOR, and then stays within LEAST and MOST.
     mirror: before those limits, an input x beyond it becomes mirror ** 2 / x.
     slopes: f32[2, w, k] of the outputs below and above those limits.
-    piece_columns, pieces: i64[p] and f32[5, p], as `Pieces` has them.
+    piece_starts, pieces: i64[w + 1], the first piece of each reading, and f32[5, p] of `Pieces`.
     sizes: i64[layers + 1]. ReLUs lie between the layers.
     weights: f32[inputs + 1, units] of each layer, flat. The last row has the biases.
     targets: f64[4, k]. An output becomes (x * FACTOR + MEAN) / temperature, within the limits.
@@ -32,14 +38,16 @@ class Tables(NamedTuple):
     reach: the most deviations by which a reading counts as out of range.
     errors: f64[k, 2, bins], predictions and the usual error at each. Empty without intervals.
     edges, factors: f64[k, ranges - 1] and f64[k, ranges, levels], see `Intervals`.
-    unit_weights, unit_biases, unit_heads: f32[u, w], f64[u] and f32[u, k] of further ReLUs of the
+    owners, background: i64[w] and f32[b, w], see `Columns`.
+    vectors, precision: of the imputer, see `estimate`. They have the width 0 without one.
+    unit_weights, unit_biases, unit_heads: f32[w, u], f64[u] and f32[u, k] of further ReLUs of the
         scaled readings, which the last layer adds.  offsets: f32[k], which it adds too.
     """
 
     scales: Any
     mirror: float
     slopes: Any
-    piece_columns: Any
+    piece_starts: Any
     pieces: Any
     sizes: Any
     weights: Any
@@ -52,75 +60,100 @@ class Tables(NamedTuple):
     errors: Any
     edges: Any
     factors: Any
+    owners: Any
+    background: Any
+    vectors: Any
+    precision: Any
     unit_weights: Any
     unit_biases: Any
     unit_heads: Any
     offsets: Any
 
 
-def answer_row(tables: Tables, level: tuple[Any, float], row: Any, work: Any, out: Any) -> int:
-    """Answer the readings f32[w], which it can overwrite. Returns INSIDE, BEYOND or TOO_LARGE.
+def answer_rows(
+    tables: Tables, level: Any, rows: Any, states: Any, work: Any, excesses: Any, out: Any
+) -> int:
+    """Answer the inputs f32[n, w]. Returns 0 unless the numbers of some rows are too large.
 
     level: the weights f64[levels] of the factors, and the half width of a normal distribution.
-    work: f32[2 * the largest size].
-    out: f64[3 * k + c]: values, their lower and their upper ends, and the excess of each checked
-        reading. Classes have the likeliest one and its probability in the first two places.
+    states: u8[n, columns] from `make_inputs`. If it has no rows, `out` gets the outputs f64[n, k].
+    work: see WORK_ROOMS.  excesses: f64[n, c], of each checked reading.
+    out: f64[n, 3 * k + 1]: values, their lower and their upper ends, and the flags. Classes have
+        the likeliest one and its probability in the first two places.
     """
     with np.errstate(all="ignore"):
-        return _answer_row(tables, level, row, out)
+        if not len(states):
+            out[:] = _outputs(tables, rows)
+            return int(np.isnan(out).any())
+        for row, own, excess, results in zip(rows, states, excesses, out, strict=True):
+            results[-1] = _answer_row(tables, level, row, own, excess, results)
+    return int(np.count_nonzero(out[:, -1] == TOO_LARGE))
 
 
-def _answer_row(tables: Tables, level: tuple[Any, float], row: Any, out: Any) -> int:
-    outputs = nearest = _outputs(tables, row)
+def _answer_row(tables: Tables, level: Any, row: Any, states: Any, excess: Any, out: Any) -> int:
     limits = tables.limits
-    excess = _distances(tables, row, limits[LOW], limits[HIGH])
+    outputs = _outputs(tables, row[None])[0]
+    excess[:] = _distances(tables, row, limits[LOW], limits[HIGH])
     beyond = _distances(tables, row, limits[KNOWN_LOW], limits[KNOWN_HIGH])
-    if excess.any():
-        row[tables.places] = np.clip(row[tables.places], limits[LOW], limits[HIGH])
-        nearest = _outputs(tables, row)
-    if outputs is None or nearest is None:
+    gaps = ((states == GAP) | (states == UNKNOWN))[tables.owners]
+    flags = BEYOND * bool(excess.any()) + REPLACED * bool(gaps.any())
+    changes = (_outputs(tables, _draw(tables, row, gaps)) if flags else outputs[None]) - outputs
+    if np.isnan(changes).any():
         return TOO_LARGE
     count = len(outputs)
-    out[3 * count :] = excess
     stretch = 1 + excess.sum()
     if tables.kind in (CLASSES, DOUBTED_CLASSES):
-        out[:2] = _likeliest(outputs, nearest - outputs, stretch, tables.kind == DOUBTED_CLASSES)
-        return BEYOND if excess.any() else INSIDE
+        out[:2] = _likeliest(outputs, changes, stretch, tables.kind == DOUBTED_CLASSES)
+        return flags
     out[:count] = np.exp(-np.logaddexp(0, -outputs)) if tables.kind == LABELS else outputs
     if len(tables.errors):
         weights, normal = level
-        variance = (nearest - outputs) ** 2 + (beyond**2).sum() * tables.targets[FACTOR] ** 2
+        variance = (changes**2).mean(0) + (beyond**2).sum() * tables.targets[FACTOR] ** 2
         widths = np.hypot(stretch * _widths(tables, outputs, weights), normal * np.sqrt(variance))
         if not (widths < OUTPUT_MAX).all():
             return TOO_LARGE
         out[count : 2 * count] = np.float32(np.maximum(outputs - widths, tables.targets[LEAST]))
         out[2 * count : 3 * count] = np.float32(np.minimum(outputs + widths, tables.targets[MOST]))
-    return BEYOND if excess.any() else INSIDE
+    return flags
 
 
-def _outputs(tables: Tables, row: Any) -> Any:
-    """None if the numbers are too large."""
-    scaled = (row - tables.scales[MEAN]) * tables.scales[FACTOR]
+def _draw(tables: Tables, row: Any, gaps: Any) -> Any:
+    """The nearest row in range, with each set of readings that its gaps could have had."""
+    inside = row.copy()
+    inside[tables.places] = np.clip(row[tables.places], tables.limits[LOW], tables.limits[HIGH])
+    if not gaps.any():
+        return inside[None]
+    others = tables.background
+    if len(tables.precision):
+        estimates = others.copy()
+        estimate(tables.vectors, tables.precision, estimates, np.tile(gaps, (len(others), 1)))
+        others = others + (inside - estimates) * tables.vectors[ESTIMATED]
+        others = np.clip(others, tables.vectors[LOWEST], tables.vectors[HIGHEST])
+    return np.where(gaps, others, inside)
+
+
+def _outputs(tables: Tables, rows: Any) -> Any:
+    """f64[n, k], with NaN in the rows whose numbers are too large."""
+    scaled = (rows - tables.scales[MEAN]) * tables.scales[FACTOR]
     scaled = np.where(np.abs(scaled) > tables.mirror, tables.mirror**2 / scaled, scaled)
-    inside = np.clip(scaled, tables.scales[LEAST], tables.scales[MOST])
-    if not (np.abs(inside) < INPUT_MAX).all():
-        return None
-    excess = scaled - inside
+    inputs = np.clip(scaled, tables.scales[LEAST], tables.scales[MOST])
+    excess = scaled - inputs
     lines = np.minimum(excess, 0) @ tables.slopes[0] + np.maximum(excess, 0) @ tables.slopes[1]
-    inputs = inside.astype(np.float32)
-    units = np.maximum(tables.unit_weights @ inputs + tables.unit_biases, 0)
+    units = np.maximum(inputs @ tables.unit_weights + tables.unit_biases, 0)
     learnt = _network(tables, inputs) + units @ tables.unit_heads + tables.offsets
     mean, factor, least, most = tables.targets
     outputs = (learnt * factor + mean + lines) / tables.temperature
-    if not (np.abs(outputs) < OUTPUT_MAX).all():
-        return None
+    is_held = (np.abs(inputs) < INPUT_MAX).all(1) & (np.abs(outputs) < OUTPUT_MAX).all(1)
+    outputs[~is_held] = np.nan
     return np.clip(outputs, least, most).astype(np.float32).astype(np.float64)
 
 
 def _network(tables: Tables, inputs: Any) -> Any:
     start, slope, least, most, mean = tables.pieces
-    shares = np.minimum(np.maximum((inputs[tables.piece_columns] - start) * slope, least), most)
-    values = np.concatenate([inputs, shares - mean])
+    starts = tables.piece_starts
+    readings = inputs.repeat(starts[1:] - starts[:-1], axis=1)
+    shares = np.minimum(np.maximum((readings - start) * slope, least), most)
+    values = np.concatenate([inputs, shares - mean], axis=1)
     first = 0
     for size, units in itertools.pairwise(tables.sizes.tolist()):
         if first:
@@ -141,11 +174,12 @@ def _distances(tables: Tables, row: Any, low: Any, high: Any) -> Any:
 def _likeliest(logits: Any, changes: Any, stretch: float, is_doubted: bool) -> tuple[int, float]:
     if len(logits) == 1:
         logits = np.append(0, logits)
-        changes = np.append(0, changes)
+        changes = np.hstack([np.zeros_like(changes), changes])
     best = int(logits.argmax())
     margins = logits - logits[best]
     if is_doubted:
-        margins /= stretch * np.sqrt(1 + math.pi / 8 * (changes - changes[best]) ** 2)
+        variances = ((changes - changes[:, best, None]) ** 2).mean(0)
+        margins /= stretch * np.sqrt(1 + math.pi / 8 * variances)
     return best, 1 / np.exp(margins).sum()
 
 

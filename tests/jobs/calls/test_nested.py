@@ -6,7 +6,7 @@ from gossipfl.data.format import PLAIN
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.calls.lessons import all_readings, find_ignored, has_readings, read_lesson
-from gossipfl.jobs.calls.limits import READINGS_MAX, Refusal
+from gossipfl.jobs.calls.limits import READINGS_MAX
 from gossipfl.jobs.calls.nested import flatten_row
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import read_question
@@ -39,12 +39,10 @@ def test_an_object_stands_for_an_input_only_if_it_is_its_value():
     schema = Schema(columns=["air", "b"], recipe=[ColumnRule(unit="°C"), ColumnRule()], target="y")
 
     def read(air):
-        question = read_question({"readings": {"air": air, "b": 1}}, None)
-        return Reader(schema, PLAIN).read(question, None, 2e9).inputs
+        return Reader(schema, PLAIN).read([{"air": air, "b": 1}], None, 2e9)
 
-    assert read({"value": 68, "unit": "°F"}) == pytest.approx([20, 1])
-    with pytest.raises(Refusal, match=r"readings\.air: must be a number"):
-        read([1, 2])
+    assert read({"value": 68, "unit": "°F"}).inputs[0] == pytest.approx([20, 1])
+    assert "readings.air: must be a number" in str(read([1, 2]).refusals[0])
 
 
 def test_a_lesson_names_the_readings_that_it_loses():

@@ -42,6 +42,8 @@ def test_a_single_lesson_has_the_bits_and_the_key_that_it_has_at_a_start(
     for time_s in np.sort(rng.uniform(1.8e9, 1.9e9, 50)).tolist():
         mode = str(rng.choice(["eco", "boost"]))
         row = {key: rng.uniform(-20, 90), "door": float(rng.integers(3)), "mode": mode}
+        if rng.random() < 0.3:
+            row[rng.choice([*row])] = None
         value = str(rng.choice(schema.classes)) if schema.classes else rng.normal()
         lessons.append(Result(time_s, time_s, (value,), id="a", readings=(row,)))
     examples = LessonExamples(Source(tmp_path, schema), given)

@@ -1,6 +1,7 @@
 """The parts of a call that need no node."""
 
 from datetime import UTC
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -15,7 +16,7 @@ from gossipfl.jobs.calls.answerer import check_task
 from gossipfl.jobs.calls.client import encode
 from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, WAITING_MAX, Refusal
 from gossipfl.jobs.calls.reading import Reader
-from gossipfl.jobs.calls.requests import decode, read_question, read_time
+from gossipfl.jobs.calls.requests import decode, read_time
 from gossipfl.jobs.calls.service import Load
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
 from gossipfl.sources.lessons.results.lot_index import LotIndex
@@ -31,7 +32,11 @@ ROW = {"hours": 1_000_000.25, "door": "on", "mode": "boost"}
 
 
 def read(readings, schema=SCHEMA, given=PLAIN):
-    return Reader(schema, given).read(read_question({"readings": readings}, None), None, 2e9)
+    reader = Reader(schema, given)
+    inputs, states, ignored, refusals = reader.read([readings], None, 2e9)
+    if refusals:
+        raise refusals[0]
+    return SimpleNamespace(inputs=inputs[0], gaps=[*reader.gaps_of(states)], ignored=ignored[0])
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """The answers of a model to the rows of the quick layer."""
 
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -9,10 +9,7 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array
 
 if TYPE_CHECKING:
-    from gossipfl.answers.assessing.one_row import RowAssessor
-
-# Of an interval, which is not used.
-LEVEL: Final = 90
+    from gossipfl.answers.assessing.in_kernel import RowAssessor
 
 
 class ModelOutputs:
@@ -23,15 +20,14 @@ class ModelOutputs:
 
     def __call__(self, readings: Float32Array) -> Float64Array:
         if len(readings) == 1 and self._assessor is not None:
-            assessed = self._assessor.assess(readings[0].tolist(), LEVEL)
-            if assessed is not None:
-                return np.array([assessed.answers])
+            outputs = self._assessor.outputs(readings)
+            if outputs is not None:
+                return outputs.astype(np.float64)
         with np.errstate(all="ignore"):
             return self._model.outputs(readings).astype(np.float64)
 
     @cached_property
     def _assessor(self) -> "RowAssessor | None":
-        """None for classes, because it gives no logits."""
-        from gossipfl.answers.assessing.one_row import RowAssessor  # old files need none
+        from gossipfl.answers.assessing.in_kernel import RowAssessor  # old files need none
 
-        return None if self._model.manifest.schema.classes else RowAssessor.of(self._model)
+        return RowAssessor.of(self._model)

@@ -86,6 +86,7 @@ class LessonExamples:
         self._taught = source.taught
         self._builder = task_of(source.schema).builder
         self._targets = source.written_targets
+        self._readings_needed = lesson_readings_needed(source.schema)
         self._find_singles = lru_cache(FORMS_MAX)(self._open_singles)
 
     def _open_singles(self, keys: tuple[str, ...], spellings: tuple[str, ...]) -> SingleLessons:
@@ -97,8 +98,9 @@ class LessonExamples:
         first = lessons[0]
         if len(lessons) == 1:
             singles = self._find_singles(tuple(first.readings[-1]), first.spellings)
-            if (example := singles.make_example(first)) is not None:
-                self._taught.note_gaps([first.since_s], [False])
+            if (made := singles.make_example(first, self._readings_needed)) is not None:
+                example, has_gap = made
+                self._taught.note_gaps([first.since_s], [has_gap])
                 return example, {}
         examples, waiting = self._join_as_table(lessons)
         if waiting and self._schema.independent:
@@ -132,7 +134,7 @@ class LessonExamples:
         rules = own_inputs(schema, given)
         written = Names(set[str]().union(*(lesson.readings[-1] for lesson in lessons)))
         keys = [*filter(None, map(written.find, rules))]
-        least = rows_needed(schema), lesson_readings_needed(schema)
+        least = rows_needed(schema), self._readings_needed
         incomplete = (lesson for lesson in lessons if not _is_complete(lesson, keys, *least))
         waiting = {lesson.key: _lacking_readings(lesson, [*rules]) for lesson in incomplete}
         lessons = [lesson for lesson in lessons if lesson.key not in waiting]

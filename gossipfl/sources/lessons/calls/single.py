@@ -1,7 +1,10 @@
 """The example of one ordinary lesson. A table would take ten times as long, and give the same."""
 
+import math
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import repeat
+from typing import NamedTuple
 
 import numpy as np
 
@@ -10,17 +13,36 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.timeline import row_keys
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.conversion import Conversion, find_slots
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
-from gossipfl.data.preprocessing.named_rows import MOMENT, SOURCE
-from gossipfl.data.preprocessing.plain_rows import Lane, PlainRows, make_lane
+from gossipfl.data.preprocessing.labels import label_text
+from gossipfl.data.preprocessing.named_rows import (
+    MOMENT,
+    SOURCE,
+    Row,
+    conversion_of,
+    find_change,
+    local_seconds,
+    rows_needed,
+)
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
+from gossipfl.kernels import engine
+from gossipfl.kernels.reference.cells import GAP, UNKNOWN
 from gossipfl.sources.lessons.calls.spelling import format_of_readings, format_of_values
 from gossipfl.tasks.registry import has_plain_outputs
+
+
+class _Target(NamedTuple):
+    """key: its name in lessons.  factor, shift: to the model's unit."""
+
+    key: str
+    factor: float = 1.0
+    shift: float = 0.0
 
 
 class SingleLessons:
@@ -33,28 +55,40 @@ class SingleLessons:
         given = format_of_readings(like, today)
         own = given.own_names(schema)
         find = Names(like.readings[-1]).find
-        lanes = {}
-        for name, rule in schema.named_rules.items():
-            if key := find(own.get(name, name)):
-                with suppress(DataError):  # a table reports its unit, if it has a reading
-                    lanes[name] = make_lane(key, name, rule, given)
-        self._rows = PlainRows(schema, given, lanes)
+        self._keys = [find(own.get(name, name)) for name in schema.row_columns]
+        self._rules = schema.rules
+        self._zone = given.zone
+        self._has_clock = any(rule.kind == "clock" for rule in schema.rules)
         self._names = schema.names
         self._classes = {word: place for place, word in enumerate(schema.classes)}
-        self._targets: Sequence[Lane] = ()
-        with suppress(DataError):
-            self._targets = _find_targets(schema, *format_of_values(like, today, targets))
+        self._targets: Sequence[_Target] = ()
+        self._conversion: Conversion | None = None
+        if rows_needed(schema) == 1 and schema.has_readings_as_inputs:
+            with suppress(DataError):  # a table reports the unit, if it has a reading
+                self._targets = _find_targets(schema, *format_of_values(like, today, targets))
+                keys = [key or "" for key in self._keys]
+                self._conversion = conversion_of(keys, schema, given, None)
 
-    def make_example(self, lesson: Result) -> Arrival | None:
-        """None if it needs a table."""
-        inputs = self._rows.convert({MOMENT: lesson.since_s, **lesson.readings[-1]})
-        if not (inputs and self._targets) or any(lesson.units):
+    def make_example(self, lesson: Result, readings_needed: float) -> tuple[Arrival, bool] | None:
+        """With whether it has a gap. None if a table has to judge it, as for a new text."""
+        if self._conversion is None or not self._targets or any(lesson.units):
+            return None
+        row = lesson.readings[-1]
+        if sum(key is not None and row[key] is not None for key in self._keys) < readings_needed:
+            return None
+        time_s = float(row.get(MOMENT) or (lesson.since_s if self._has_clock else -math.inf))
+        cells = [*map(self._read_cell, self._keys, self._rules, repeat(row), repeat(time_s))]
+        if any(isinstance(cell, str) for cell in cells):
+            return None
+        block = np.array([cells], np.float64)
+        converted = self._conversion.convert_rows(block, np.array([time_s]), engine.cells())
+        features, states, unfit = converted
+        if unfit or UNKNOWN in states.tobytes():
             return None
         read = self._read_class if self._classes else self._read_values
         if (labelled := read(lesson.values)) is None:
             return None
         targets, columns = labelled
-        features = np.array([inputs], np.float32)
         dataset = Dataset(features=features, targets=targets, columns=self._names, source=SOURCE)
         places = np.zeros(1, np.int64)
         times = np.array([lesson.since_s])
@@ -67,7 +101,17 @@ class SingleLessons:
             times=times,
             utc=True,
         )
-        return Arrival(dataset, origin)
+        return Arrival(dataset, origin), GAP in states.tobytes()
+
+    def _read_cell(self, key: str | None, rule: ColumnRule, row: Row, time_s: float) -> Cell:
+        """A text remains only where a number belongs."""
+        if rule.kind == "clock":
+            return local_seconds(time_s, self._zone)
+        cell = None if key is None else row[key]
+        if cell is None or not rule.values:
+            return cell
+        text = cell if isinstance(cell, str) else label_text(cell)
+        return find_slots([text], rule)[0] if text else None
 
     def _read_class(self, cells: Sequence[Cell]) -> tuple[Targets, tuple[Column, ...]] | None:
         word = cells[0]
@@ -89,14 +133,15 @@ class SingleLessons:
         return np.array([values], np.float32), tuple(columns)
 
 
-def _find_targets(schema: Schema, given: FileFormat, written: Sequence[str]) -> list[Lane]:
-    """A lane for each target, or none if they need a table. Raises DataError for a unit."""
+def _find_targets(schema: Schema, given: FileFormat, written: Sequence[str]) -> list[_Target]:
+    """All of them, or none if they need a table. Raises DataError for a unit."""
     found = [*map(Names(written).find, given.own(schema.target, schema))]
     is_plain = has_plain_outputs(schema) and not (schema.plugin or given.labels)
     if not is_plain or found != [*written]:
         return []
     if schema.classes:
-        return [Lane(written[0], ColumnRule())]
+        return [_Target(written[0])]
     units = schema.target_units or ("",) * len(written)
     lanes = zip(written, schema.target, units, strict=True)
-    return [make_lane(key, name, ColumnRule(unit=unit), given) for key, name, unit in lanes]
+    changes = (find_change(key, name, ColumnRule(unit=unit), given) for key, name, unit in lanes)
+    return [_Target(key, *change) for key, change in zip(written, changes, strict=True)]

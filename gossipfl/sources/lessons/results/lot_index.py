@@ -25,18 +25,19 @@ class LotIndex:
             hashes.append(_hash(name))
             times.append(lot_s)
         order = np.argsort(hashes)
-        self._hashes = np.array(hashes, np.uint64)[order]
-        self._times = np.array(times, np.float64)[order]
+        # Hashes and times are one pair, because other threads read them during a merge.
+        self._sorted = np.array(hashes, np.uint64)[order], np.array(times, np.float64)[order]
         self._changes: dict[int, float] = {}  # NaN removes an id
 
     def get(self, name: str) -> float | None:
         key = _hash(name)
         lot_s = self._changes.get(key)
         if lot_s is None:
-            place = self._hashes.searchsorted(np.uint64(key))
-            if place == len(self._hashes) or int(self._hashes[place]) != key:
+            hashes, times = self._sorted
+            place = hashes.searchsorted(np.uint64(key))
+            if place == len(hashes) or int(hashes[place]) != key:
                 return None
-            lot_s = float(self._times[place])
+            lot_s = float(times[place])
         return None if math.isnan(lot_s) else lot_s
 
     def put(self, name: str, lot_s: float) -> None:
@@ -48,12 +49,11 @@ class LotIndex:
         self.put(name, math.nan)
 
     def _merge(self) -> None:
-        hashes = np.concatenate([np.array([*self._changes], np.uint64), self._hashes])
+        hashes = np.concatenate([np.array([*self._changes], np.uint64), self._sorted[0]])
         hashes, firsts = np.unique(hashes, return_index=True)
-        times = np.concatenate([[*self._changes.values()], self._times])[firsts]
+        times = np.concatenate([[*self._changes.values()], self._sorted[1]])[firsts]
         is_kept = ~np.isnan(times)
-        self._hashes = hashes[is_kept]
-        self._times = times[is_kept]
+        self._sorted = hashes[is_kept], times[is_kept]
         self._changes = {}
 
 

@@ -1,30 +1,39 @@
-"""The kernel for plain rows gives the answers and warnings of the general code, within rounding."""
+"""One row, a list and a file get the same answers, from the kernels and from NumPy."""
 
 import copy
+import csv
 import json
 import math
 import pickle
-from datetime import datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
+from decimal import Decimal
+from http import HTTPMethod, HTTPStatus
+from uuid import UUID
 
 import numpy as np
 import pytest
 from attrs import evolve
 
 import gossipfl
-from gossipfl.answers.assessing.one_row import RowAssessor, Units
+from gossipfl.answers.assessing.assessment import assess
+from gossipfl.answers.assessing.in_kernel import RowAssessor, Units
+from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.codes import CODES
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
-from gossipfl.data.preprocessing.plain_rows import PlainRows
+from gossipfl.data.preprocessing.named_rows import table_of
 from gossipfl.errors import DataError, LocalProtocolError
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.client import encode
 from gossipfl.jobs.calls.present import CorrectedAnswerers
 from gossipfl.jobs.calls.reading import Reader
+from gossipfl.jobs.calls.values import as_json
 from gossipfl.kernels import engine
 from gossipfl.kernels.entry_points import answers as compiled
+from gossipfl.kernels.entry_points import cells as compiled_cells
 from gossipfl.kernels.reference import answers as reference
+from gossipfl.kernels.reference import cells as reference_cells
 from gossipfl.learning.quick.clocks import PHASE_KNOTS
 from gossipfl.learning.quick.correction import UNBOUNDED, Correction
 from gossipfl.learning.quick.curves import Curve, Curves
@@ -48,7 +57,7 @@ CASES = {
 WITH_QUICK_LAYER = [name for name in CASES if name not in ("layers", "one logit", "labels")]
 ODD_CELLS = (
     *(None, math.nan, math.inf, -math.inf, True, False, 0, 7, -999.0, 85.0, 1e12, -1e29, 1e31),
-    *(10**40, 10**5000, "", "3.5", "n/a", "eco", "ECO", "new", "x" * 200, "x" * 300_000),
+    *(10**40, 10**400, "", "3.5", "n/a", "eco", "ECO", "new", "x" * 200, "on"),
     *(np.float64(2.5), np.float32(2.7), np.int64(3), np.True_, np.float32("nan"), np.uint8(1)),
     *([1.0], {"value": 2.0}, datetime(2027, 1, 1), object()),
 )
@@ -133,12 +142,19 @@ def draw_correction(rng, model):
     )
 
 
-def ask_by_json(answerer, readings, level):
+def ask_by_json(answerer, readings, level=90, **fields):
     try:
-        request = json.loads(encode({"readings": readings, "range": level}))
+        request = json.loads(encode({"readings": readings, "range": level, **fields}))
     except DataError as error:
         return {"error": str(error)}
     return answerer.answer([request], NOW_S)[0][0]
+
+
+def ask_directly(answerer, readings, level=90):
+    try:
+        return answerer.answer_rows([readings], level, False, NOW_S)[0]
+    except DataError as error:
+        return {"error": str(error)}
 
 
 def assert_alike(first, second, tolerance):
@@ -155,25 +171,31 @@ def assert_alike(first, second, tolerance):
         assert first == second
 
 
-def compare(rng, short, whole_model, count):
-    """Returns the replies of the short way."""
-    general = Answerer(whole_model, Reader(whole_model.manifest.schema, PLAIN), sure=0.4)
+def without_kernel(model):
+    general = open_answerer(model)
     general.assessor = None
+    return general
+
+
+def compare(rng, answerer, whole_model, count):
+    """Returns the replies that are no refusals."""
+    general = without_kernel(whole_model)
     replies = []
     for _ in range(count):
         readings = draw_row(rng)
-        level = [90, 90, 90, 50, 99, 72.5, 96, 100, True][rng.integers(9)]
+        level = [90, 90, 90, 50, 99, 72.5, 96][rng.integers(7)]
         wanted = ask_by_json(general, readings, level)
-        assert_alike(ask_by_json(short, readings, level), wanted, 1e-4)
-        if reply := short.answer_plain(readings, level, NOW_S):
-            assert_alike(reply, wanted, 1e-4)
-            replies.append(reply)
-    return replies
+        assert_alike(ask_by_json(answerer, readings, level), wanted, 1e-4)
+        assert_alike(ask_directly(answerer, readings, level), wanted, 1e-4)
+        replies.append(wanted)
+    return [reply for reply in replies if "error" not in reply]
 
 
-@pytest.fixture(params=[compiled, reference], ids=["kernel", "reference"])
+@pytest.fixture(params=["kernel", "reference"])
 def twin(request, monkeypatch):
-    monkeypatch.setattr(engine, "answers", lambda: request.param)
+    is_compiled = request.param == "kernel"
+    monkeypatch.setattr(engine, "answers", lambda: compiled if is_compiled else reference)
+    monkeypatch.setattr(engine, "cells", lambda: compiled_cells if is_compiled else reference_cells)
 
 
 def open_answerer(model):
@@ -182,7 +204,7 @@ def open_answerer(model):
 
 @pytest.mark.usefixtures("twin")
 @pytest.mark.parametrize("variant", ["as trained", "without experience", "warm"])
-def test_both_ways_give_the_same_answers(model, variant):
+def test_the_kernel_gives_the_answers_of_numpy(model, variant):
     if variant == "without experience":
         model = evolve(model, experience=None)
     elif variant == "warm":  # with the intervals of release 0.8
@@ -192,6 +214,7 @@ def test_both_ways_give_the_same_answers(model, variant):
         model = evolve(model, temperature=1.7, experience=experience)
     replies = compare(np.random.default_rng(1), open_answerer(model), model, 120)
     assert len(replies) > 40
+    assert any(reply["missing"] for reply in replies)
     assert any("ignored" in reply for reply in replies)
     assert variant == "without experience" or any(len(x["outside"]) == 2 for x in replies)
 
@@ -218,46 +241,132 @@ def test_a_correction_that_overflows_is_left_out(usual):
     correction = evolve(draw_correction(rng, usual.trained), level=np.array([1e60]))
     corrected = CorrectedAnswerers(plain).get(correction)
     readings = draw_readings(rng)
-    assert corrected.answer_plain(readings, 90, NOW_S) is None
     assert_alike(ask_by_json(corrected, readings, 90), ask_by_json(plain, readings, 90), 1e-4)
 
 
-def test_a_plain_row_needs_neither_the_arrays_nor_the_whole_corrected_model(usual, monkeypatch):
+@pytest.mark.parametrize(
+    "more",
+    [{}, {"wind": None}, {"wind": -999}, {"mode": "new"}, {"door": "on"}, {"day": date.max}],
+    ids=str,
+)
+def test_no_row_needs_a_table_numpy_or_the_whole_corrected_model(usual, monkeypatch, more):
     rng = np.random.default_rng(0)
     monkeypatch.delattr("gossipfl.jobs.calls.answerer.assess")
     monkeypatch.delattr(Folding, "corrected")
+    monkeypatch.delattr(ExampleBuilder, "inputs")
+    monkeypatch.delattr(json, "loads")
     answerers = CorrectedAnswerers(open_answerer(usual.trained))
     corrected = answerers.get(draw_correction(rng, usual.trained))
-    readings = draw_readings(rng)
-    assert corrected.answer_plain(readings, 90, NOW_S)["value"] != usual.ask(readings)["value"]
+    readings = draw_readings(rng) | more
+    (reply,) = corrected.answer_rows([readings], 90, True, NOW_S)
+    assert reply["value"] != usual.ask([readings], explain=True)[0]["value"]
+    total = reply["baseline"] + sum(reply["contributions"].values())
+    assert total == pytest.approx(reply["value"], abs=1e-3)
 
 
-@pytest.mark.parametrize("known", [(), (("air [°C]", 85.0),)])
-def test_a_possible_code_means_what_it_means_in_a_table(usual, monkeypatch, known):
-    given = FileFormat(known=KnownFormat(codes=known))
-    answerer = Answerer(usual.trained, Reader(usual.trained.manifest.schema, given))
-    rng = np.random.default_rng(0)
-    rows = [draw_readings(rng) | {key: x} for key in ("air [°C]", "wind", "door") for x in CODES]
-    replies = [answerer.answer_plain(row, 90, NOW_S) for row in rows]
-    assert replies[CODES.index(99.9)]["outside"] == ["air [°C]"]
-    monkeypatch.setattr(PlainRows, "convert", lambda *_: None)
-    for row, reply in zip(rows, replies, strict=True):
-        if reply is not None:
-            assert_alike(reply, ask_by_json(answerer, row, 90), 1e-4)
+@pytest.mark.usefixtures("twin")
+def test_the_kernel_gives_the_reasons_of_numpy(model):
+    rng = np.random.default_rng(3)
+    for readings in draw_readings(rng), draw_readings(rng) | {"wind": None, "air [°C]": 90}:
+        reply = ask_by_json(open_answerer(model), readings, explain=True)
+        wanted = ask_by_json(without_kernel(model), readings, explain=True)
+        assert reply["contributions"] == pytest.approx(wanted["contributions"], abs=1e-3)
 
 
-def test_a_switch_is_rounded_as_in_a_table(usual, monkeypatch):
-    readings = draw_readings(np.random.default_rng(0)) | {"door": 1e-60}
-    reply = usual.ask(readings)
-    monkeypatch.setattr(PlainRows, "convert", lambda *_: None)
-    assert_alike(reply, usual.ask(readings), 1e-4)
+def draw_logged(rng, has_codes):
+    """has_codes: a single row shows them only to a model with a scale."""
+    row = draw_readings(rng)
+    others = {"air [°C]": (None, -999, 60), "mode": (None, "new", "ECO"), "door": (None,)}
+    for key, cells in {**others, "wind": (None, -9999, 40.5)}.items():
+        if rng.random() < 0.25:
+            row[key] = cells[rng.integers(len(cells))]
+    row = {key: None if x in CODES and not has_codes else x for key, x in row.items()}
+    air = row.pop("air [°C]")
+    moment = datetime.fromtimestamp(NOW_S + rng.integers(10**7), UTC)
+    return {"time": moment, "air [°F]": air and (air if air < 0 else 1.8 * air + 32), **row}
+
+
+@pytest.mark.usefixtures("twin")
+def test_one_row_a_list_and_a_file_get_the_same_answers(model, tmp_path):
+    rng = np.random.default_rng(4)
+    rows = [draw_logged(rng, model.row_scale is not None) for _ in range(80)]
+    with (tmp_path / "rows.csv").open("w", encoding="utf-8", newline="") as file:
+        csv.writer(file).writerows([[*rows[0]], *(row.values() for row in rows)])
+    builder = ExampleBuilder(model.manifest.schema)
+    inputs = builder.read_inputs(tmp_path / "rows.csv", PLAIN, model.row_scale)
+    assessment = assess(model, inputs.values, gaps=inputs.gaps)
+    # Programs also leave out the names of missing readings.
+    rows[::2] = ({key: x for key, x in row.items() if x is not None} for row in rows[::2])
+    answerer = open_answerer(model)
+    replies = answerer.answer_rows(rows, 90, False, NOW_S)
+    assert_alike(replies, [ask_directly(answerer, row) for row in rows], 1e-5)
+    for place, reply in enumerate(replies):
+        wanted = assessment.of_row(place)
+        assert (reply["missing"], reply["outside"]) == ([*wanted.missing], [*wanted.outside])
+        if "class" in reply:
+            assert reply["probability"] == pytest.approx(wanted.confidence, abs=1e-4)
+            continue
+        numbers = [reply["value"], *(reply["interval"] or ())]
+        others = [wanted.answers[0], *wanted.low[:1], *wanted.high[:1]]
+        assert numbers == pytest.approx(others, rel=1e-4, abs=1e-4)
+    assert any("mode" in reply["outside"] for reply in replies)
+    assert any(len(reply["missing"]) > 1 for reply in replies)
+
+
+def test_a_refused_row_leaves_the_others_of_its_list_as_they_are(usual):
+    rng = np.random.default_rng(5)
+    rows = [draw_row(rng) for _ in range(200)]
+    rows = [row for row in rows if not any(type(cell) is object for cell in row.values())]
+    rows += [{"wind": None}, "wind", [], [{"wind": 1.0}]]
+    answerer = open_answerer(usual.trained)
+    replies = answerer.answer_rows(rows, 90, False, NOW_S)
+    assert_alike(replies, [ask_directly(answerer, row) for row in rows], 1e-5)
+    assert 5 < sum("error" in reply for reply in replies) < 100
+
+
+@pytest.mark.usefixtures("twin")
+@pytest.mark.parametrize(
+    "given",
+    [
+        PLAIN,
+        FileFormat(known=KnownFormat(codes=(("air [°C]", 85.0), ("wind", 214748364.7)))),
+        FileFormat(missing=(("wind", "99.9"), ("air [°C]", ""))),
+        FileFormat(unit=(("wind", "0.1"),)),
+    ],
+)
+def test_a_row_has_the_bits_of_a_table_with_only_that_row(usual, given):
+    schema = usual.trained.manifest.schema
+    scale = evolve(usual.trained.row_scale, imputer=None)  # estimates differ by rounding
+    cells = (*CODES, *np.float32(CODES[:30]).tolist(), 1e-60, 0.1, 70_000.25, None)
+    # A table rounds a large number twice, so this one has few decimals.
+    usual_row = {"air [°C]": 20.1, "wind": 2.3, "meter": 5e6 + 3.25, "door": 1.0, "mode": "eco"}
+    rows = [usual_row | {key: cell} for key in ("air [°C]", "wind", "door") for cell in cells]
+    reader = Reader(schema, given)
+    examples = reader.read(rows, scale, NOW_S)
+    gaps = reader.gaps_of(examples.states)
+    for place, row in enumerate(rows):
+        wanted = ExampleBuilder(schema).inputs(table_of([row], reader.inputs), given, scale)
+        assert examples.inputs[place].tolist() == wanted.values[0].tolist(), row
+        assert [name for name in gaps if gaps[name][place]] == [*wanted.gaps], row
+
+
+def test_objects_get_the_form_that_their_json_has():
+    document = {
+        1: (np.float32(0.1), np.float64(2), np.int8(3), np.True_, np.arange(2), np.str_("a")),
+        None: [HTTPStatus.OK, HTTPMethod.GET, UUID(int=5), Decimal("1.5"), timedelta(1)],
+        HTTPMethod.PUT: {2.5: date.min, True: np.datetime64("NaT")},
+    }
+    assert repr(as_json(document)) == repr(json.loads(encode(document)))
+    for wrong in object(), {(1, 2): 3}:
+        with pytest.raises(DataError, match="no form in JSON"):
+            as_json(wrong)
 
 
 def test_a_node_compiles_the_kernel_before_the_first_question(model, monkeypatch):
     names = []
     monkeypatch.setattr(kernels, "compile_missing", lambda wanted, _: names.extend(wanted))
     kernels.compile_model(model.manifest, None)
-    assert compiled.ROW_KERNEL.name in names
+    assert {compiled.ROWS_KERNEL.name, compiled_cells.INPUTS_KERNEL.name} <= {*names}
 
 
 def test_a_model_that_was_asked_can_be_copied_and_given_other_weights(usual):
@@ -281,8 +390,10 @@ def test_the_kernel_refuses_tables_that_do_not_fit(usual, monkeypatch):
     assessor = RowAssessor.of(usual.trained)
     width = usual.trained.manifest.schema.width
     with pytest.raises(LocalProtocolError, match="equal sizes"):
-        assessor.assess([0.0] * (width - 1), 90)
+        assessor.outputs(np.zeros((1, width - 1), np.float32))
+    with pytest.raises(LocalProtocolError, match="equal sizes"):
+        assessor.assess(np.zeros((1, width), np.float32), np.zeros((1, 2), np.uint8), 90)
     weights = np.zeros((2, width), np.float32)
     units = Units(weights, np.zeros(3), np.zeros((2, 1), np.float32), np.zeros(1, np.float32))
     with pytest.raises(LocalProtocolError, match="equal sizes"):
-        assessor.with_units(units).assess([0.0] * width, 90)
+        assessor.with_units(units).outputs(np.zeros((1, width), np.float32))

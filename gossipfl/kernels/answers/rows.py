@@ -1,0 +1,252 @@
+"""From the inputs of rows to their answers. `reference/answers.py` names the arrays."""
+
+import math
+
+import numpy as np
+from numba.extending import register_jitable
+
+from gossipfl.kernels.answers.outputs import find_outputs, find_room, fits_model, open_state, reset
+from gossipfl.kernels.calls import at, kernel
+from gossipfl.kernels.inputs.imputation import estimate, fits_imputer
+from gossipfl.kernels.reference.answers import (
+    BEYOND,
+    CLASSES,
+    DEVIATION,
+    DOUBTED_CLASSES,
+    FACTOR,
+    HIGH,
+    KNOWN_HIGH,
+    KNOWN_LOW,
+    LABELS,
+    LEAST,
+    LOW,
+    MOST,
+    OUTPUT_MAX,
+    REPLACED,
+    TOO_LARGE,
+    WORK_ROOMS,
+)
+from gossipfl.kernels.reference.cells import GAP, UNKNOWN
+from gossipfl.kernels.reference.imputation import ESTIMATED, HIGHEST, LOWEST
+from gossipfl.kernels.signatures import ANSWER_ROWS, UNEQUAL
+
+
+@kernel(ANSWER_ROWS)
+def answer_rows(
+    front, network, back, ranges, intervals, doubts, units, level, asked, work, excesses, out
+):
+    rows, states = asked
+    model = front, network, back, units
+    targets, _, kind = back
+    count = targets.shape[1]
+    width = rows.shape[1]
+    room = find_room(model)
+    is_assessed = len(states) > 0
+    fits = fits_model(model, width) and len(work) == WORK_ROOMS * room
+    fits &= out.shape == (len(rows), 3 * count + 1 if is_assessed else count)
+    if is_assessed:
+        fits &= len(states) == len(rows) and excesses.shape == (len(rows), len(ranges[0]))
+        fits &= _fits(ranges, intervals, level, width, count)
+        fits &= _fits_doubts(doubts, width, states.shape[1])
+    if not fits:
+        return UNEQUAL
+    state = open_state(work, room)
+    drawn = at(work, 8 * room)
+    inside = at(work, 9 * room)
+    gaps = at(work, 10 * room)
+    others = at(work, 11 * room)
+    variances = at(work, 12 * room)
+    failures = 0
+    for row in range(len(rows)):
+        results = at(out, row * out.shape[1])
+        for place in range(width):
+            drawn[place] = rows[row, place]
+        if is_assessed or row == 0:
+            reset(model, state)
+        is_held = find_outputs(model, state, drawn, results)
+        if not is_assessed:
+            if not is_held:
+                return 1
+            continue
+        for place in range(width):
+            inside[place] = drawn[place]
+        excess, beyond = _move_inside(ranges, inside, at(excesses, row * excesses.shape[1]))
+        has_gaps = _find_gaps(doubts, at(states, row * states.shape[1]), gaps)
+        draws = len(doubts[1]) if has_gaps else int(excess > 0)
+        for output in range(count):
+            variances[output] = 0.0
+        for draw in range(draws):
+            _draw(doubts, draw, inside, gaps, at(work, 13 * room), drawn)
+            is_held = is_held and find_outputs(model, state, drawn, others)
+            _add_changes(count, kind, results, others, 1 / draws, variances)
+        if kind in (CLASSES, DOUBTED_CLASSES):
+            _find_class(count, variances, 1 + excess, kind == DOUBTED_CLASSES, results)
+        else:
+            is_held &= _find_intervals(
+                intervals, level, targets, variances, 1 + excess, beyond, results
+            )
+        for output in range(count if kind == LABELS else 0):
+            results[output] = 1 / (1 + math.exp(min(-results[output], 700.0)))
+        results[3 * count] = BEYOND * (excess > 0) + REPLACED * has_gaps if is_held else TOO_LARGE
+        failures += not is_held
+    return failures
+
+
+@register_jitable
+def _fits(ranges, intervals, level, width, count):
+    places, limits, _ = ranges
+    errors, edges, factors = intervals
+    weights, _ = level
+    fits = limits.shape == (5, len(places))
+    for place in places:
+        fits &= 0 <= place < width
+    if len(errors):
+        fits &= len(errors) == len(edges) == count and errors.shape[1] == 2 and errors.shape[2] > 0
+        fits &= factors.shape == (count, edges.shape[1] + 1, len(weights))
+    return fits
+
+
+@register_jitable
+def _fits_doubts(doubts, width, columns):
+    owners, background, imputer = doubts
+    fits = len(owners) == background.shape[1] == width and len(background) > 0
+    for owner in owners:
+        fits &= 0 <= owner < columns
+    return fits and fits_imputer(imputer, width)
+
+
+@register_jitable
+def _move_inside(ranges, row, excesses):
+    """Returns the sum of the excesses, and of the squared distances from the known readings."""
+    places, limits, reach = ranges
+    excess = 0.0
+    beyond = 0.0
+    for check in range(len(places)):
+        reading = row[places[check]]
+        inside = min(max(reading, limits[LOW, check]), limits[HIGH, check])
+        known = min(max(reading, limits[KNOWN_LOW, check]), limits[KNOWN_HIGH, check])
+        excesses[check] = _distance(reading - inside, limits[DEVIATION, check], reach)
+        excess += excesses[check]
+        distance = _distance(reading - known, limits[DEVIATION, check], reach)
+        beyond += distance * distance
+        row[places[check]] = np.float32(inside)
+    return excess, beyond
+
+
+@register_jitable
+def _distance(difference, deviation, reach):
+    if difference == 0:
+        return 0.0
+    deviations = abs(difference) / deviation
+    return deviations / (1 + deviations / reach)
+
+
+@register_jitable
+def _find_gaps(doubts, states, gaps):
+    """Marks the inputs that stand in for a reading. Returns whether there are any."""
+    owners = doubts[0]
+    has_gaps = False
+    for place in range(len(owners)):
+        state = states[owners[place]]
+        is_gap = (state == GAP) | (state == UNKNOWN)
+        gaps[place] = is_gap
+        has_gaps |= is_gap
+    return has_gaps
+
+
+@register_jitable
+def _draw(doubts, draw, inside, gaps, work, out):
+    """The row with readings that its gaps could have had.  work: five times its width."""
+    _, background, imputer = doubts
+    vectors, precision = imputer
+    for place in range(background.shape[1]):
+        out[place] = background[draw, place]
+    estimate(imputer, gaps, out, work)
+    for place in range(background.shape[1]):
+        if gaps[place] == 0:
+            out[place] = inside[place]
+        elif len(precision):
+            other = background[draw, place]
+            other += (inside[place] - out[place]) * vectors[ESTIMATED, place]
+            out[place] = min(max(other, vectors[LOWEST, place]), vectors[HIGHEST, place])
+
+
+@register_jitable
+def _add_changes(count, kind, outputs, others, weight, variances):
+    common = 0.0
+    if count > 1 and kind in (CLASSES, DOUBTED_CLASSES):  # only differences of logits count
+        best = _find_largest(outputs, count)
+        common = others[best] - outputs[best]
+    for output in range(count):
+        change = others[output] - outputs[output] - common
+        variances[output] += weight * change * change
+
+
+@register_jitable
+def _find_largest(outputs, count):
+    best = 0
+    for output in range(count):
+        if outputs[output] > outputs[best]:
+            best = output
+    return best
+
+
+@register_jitable
+def _find_class(count, variances, stretch, is_doubted, out):
+    if count == 1:  # the other class has the logit 0
+        best = int(out[0] > 0)
+        total = 1 + _odds(-abs(out[0]), variances[0], stretch, is_doubted)
+    else:
+        best = _find_largest(out, count)
+        total = 0.0
+        for output in range(count):
+            total += _odds(out[output] - out[best], variances[output], stretch, is_doubted)
+    out[0] = best
+    out[1] = 1 / total
+
+
+@register_jitable
+def _odds(margin, variance, stretch, is_doubted):
+    if is_doubted:
+        margin /= stretch * math.sqrt(1 + math.pi / 8 * variance)
+    return math.exp(margin)
+
+
+@register_jitable
+def _find_intervals(intervals, level, targets, variances, stretch, beyond, out):
+    """Returns whether float32 holds them."""
+    errors, edges, factors = intervals
+    weights, normal = level
+    count = len(errors)
+    for output in range(count):
+        value = out[output]
+        part = 0
+        while part < edges.shape[1] and edges[output, part] < value:
+            part += 1
+        factor = 0.0
+        for i in range(len(weights)):
+            factor += factors[output, part, i] * weights[i]
+        usual = stretch * factor * _usual_error(errors, output, value)
+        deviation = targets[FACTOR, output]
+        variance = variances[output] + beyond * deviation * deviation
+        width = math.sqrt(usual * usual + normal * normal * variance)
+        if not width < OUTPUT_MAX:
+            return False
+        out[count + output] = np.float32(max(value - width, targets[LEAST, output]))
+        out[2 * count + output] = np.float32(min(value + width, targets[MOST, output]))
+    return True
+
+
+@register_jitable
+def _usual_error(errors, output, value):
+    """As `np.interp`."""
+    bins = errors.shape[2]
+    above = 0
+    while above < bins and errors[output, 0, above] <= value:
+        above += 1
+    if above == 0 or above == bins:
+        return errors[output, 1, max(above - 1, 0)]
+    below = above - 1
+    step = errors[output, 0, above] - errors[output, 0, below]
+    rise = errors[output, 1, above] - errors[output, 1, below]
+    return errors[output, 1, below] + rise * (value - errors[output, 0, below]) / step
