@@ -113,6 +113,7 @@ nav:
           - guides/simulation.md
           - guides/topologies.md
           - guides/swarms.md
+          - guides/own-algorithm.md
           - guides/plugins.md
   - Reference:
       - Interfaces:

@@ -13,6 +13,7 @@ import attrs
 from attrs.validators import deep_iterable, ge, gt, in_, le, lt, optional
 
 from gossipfl.common.addresses import Addresses, Files
+from gossipfl.common.class_files import shared_name
 from gossipfl.common.conditions.language import Conditions, parse_conditions
 from gossipfl.common.local_time import timestamp
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
@@ -69,6 +70,8 @@ SHARED_KEYS: Final = (
     *("probe_timeout_s", "suspicion", "shuffle_interval_s", "members_max"),
     *("checkpoint_interval_s", "seed"),
 )
+# Settings that can name a class in a file.
+CLASS_KEYS: Final = ("selection", "rule", "scheme")
 # Settings of the file format, which commands that read files have as well.
 FORMAT_KEYS: Final = tuple(attrs.fields_dict(FormatFields))
 # Settings that can differ between machines.
@@ -246,6 +249,25 @@ class NodeConfig(Sensitivity, FormatFields):
         None,
         "Topology of the links: ring, torus, base:2 and others (see `gossipfl topology list`), the "
         "same on all nodes. Default: --view random links.",
+    )
+    selection: str | type | None = setting(
+        None,
+        "Peer selection, which chooses the neighbour of each exchange: FILE.py:Class, or a "
+        "plug-in's name. Default: random.",
+        metavar="NAME",
+    )
+    rule: str | type | None = setting(
+        None,
+        "Aggregation rule that merges this node's model with the newest one of each neighbour: "
+        "FILE.py:Class, a plug-in's name, or one of `gossipfl seed`. The cluster needs --scheme "
+        "plain, which a new one gets. Default: each exchange averages two models.",
+        metavar="NAME",
+    )
+    scheme: str | type | None = setting(
+        None,
+        "FILE.py:Class with the cluster's codec, if that has no package. A new cluster gets this "
+        "scheme, which can also be one of `gossipfl cluster define`.",
+        metavar="NAME",
     )
     interval_s: float | None = setting(
         None,
@@ -523,7 +545,12 @@ class NodeConfig(Sensitivity, FormatFields):
     @property
     def model_options(self) -> dict[str, Any]:
         """The further options of `cluster create` for a cluster that this device makes."""
-        return {key: getattr(self, key) for key in MODEL_KEYS if getattr(self, key)}
+        options = {key: getattr(self, key) for key in MODEL_KEYS if getattr(self, key)}
+        if self.scheme:
+            options["scheme"] = shared_name(self.scheme)
+        elif self.rule:
+            options["scheme"] = "plain"
+        return options
 
     @property
     def expects_calls(self) -> bool:

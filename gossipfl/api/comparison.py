@@ -14,9 +14,9 @@ import numpy as np
 
 from gossipfl.api.data import Data
 from gossipfl.api.simulate import prepare
-from gossipfl.api.supplied import name_of
 from gossipfl.common.options import keywords_in_errors
 from gossipfl.errors import ConfigError
+from gossipfl.lab.simulation.naming import name_of
 from gossipfl.lab.studies import parquet
 from gossipfl.lab.studies.cases import Axis, variants
 from gossipfl.lab.studies.engine import InProcess
@@ -33,7 +33,7 @@ NOTHING: Final = MappingProxyType[str, Any]({})
 # Their threads can crash or block a forked process.
 UNFORKABLE: Final = {"jax", "ray"}
 # Options that can be a function or a class of the program.
-OWN_PARTS: Final = ("topology", "rule", "scheme", "baseline", "attack", "environment")
+OWN_PARTS: Final = ("topology", "selection", "rule", "scheme", "baseline", "attack", "environment")
 SUFFIXES: Final = {".json": "json", ".parquet": "parquet", ".tex": "latex"} | dict.fromkeys(
     PLOT_SUFFIXES, "plot"
 )

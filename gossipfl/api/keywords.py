@@ -108,6 +108,7 @@ class _Shared6(TypedDict, total=False):
     test: Any
     held_back: float | None
     baseline: Any
+    selection: Any
     churn: Any
     away_s: float | None
     faults: str | PathLike[str] | None
@@ -223,6 +224,9 @@ class NodeOptions(_Shared0, _Shared5, total=False):
     view: int | None
     view_max: int | None
     topology: Any
+    selection: Any
+    rule: Any
+    scheme: Any
     interval_s: float | None
     bytes_per_day: int | None
     max_message_bytes: int | None

@@ -16,10 +16,12 @@ from gossipfl.api.supplied import (
     OwnRule,
     OwnScheme,
     OwnTopology,
+    is_codec,
     make_algorithm,
     make_attack,
     make_topology,
 )
+from gossipfl.common.class_files import shared_name
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.datasets.devices import device_files
@@ -37,6 +39,7 @@ from gossipfl.tasks.conflicts import refuse
 
 if TYPE_CHECKING:
     from gossipfl.api.keywords import SimulateOptions
+    from gossipfl.protocol.compression.plugin import Codec
 
 NODES: Final = 16
 # Programs have loops, and the result has methods.
@@ -53,7 +56,7 @@ def simulate(
     model: "Sequential | str | PathLike[str] | Any" = None,
     topology: "str | OwnTopology" = "random:4",
     rule: "str | OwnRule | None" = None,
-    scheme: "str | OwnScheme" = "anchored",
+    scheme: "str | type[Codec] | OwnScheme" = "anchored",
     attack: "str | OwnAttack | None" = None,
     callback: "Callable[[float, float, list[Model]], object] | None" = None,
     **options: "Unpack[SimulateOptions]",
@@ -72,6 +75,7 @@ def simulate(
         With partition="by-group", each file of a folder is a group.
     model: layers, a model file, or a module of PyTorch, of which the layers are used.
     topology, rule, scheme, attack: a name that the command takes, or your own function or class.
+        A `Rule`, a `Codec` and a `Selection` of `gossipfl.plugins` also run on real nodes.
     callback: gets the rounds, the score and the nodes' shared models at each evaluation after the
         start.
     options: the other options of the command, with underscores. The usual ones:
@@ -79,6 +83,7 @@ def simulate(
         rounds=100             of each node
         partition="by-group"   how the nodes share the rows
         group="site"           the column with the groups; for arrays, an array [n]
+        selection=MyClass      chooses the neighbour of each exchange
         attackers=0.2          share of the nodes that attack
         seed=1                 of all random choices
     Raises ConfigError and DataError, which name the remedy.
@@ -142,6 +147,11 @@ def prepare(
     options |= {name: value for name, value in named.items() if value is not None}
     merging = {"scheme": scheme} if rule is None else {"rule": rule}
     chosen = {"nodes": nodes, "model": model, "topology": topology, **merging, "attack": attack}
+    codec = scheme if is_codec(scheme) else None
+    if codec is not None:
+        scheme = shared_name(codec)
+    elif not isinstance(scheme, str):
+        baseline = make_algorithm(scheme, rule, baseline)
     layers = find_layers(model)
     objects = {
         "data": source,
@@ -149,11 +159,11 @@ def prepare(
         "model": layers.as_file() if layers else model,
         "topology": topology if isinstance(topology, str) else make_topology(topology, nodes or 0),
         "attack": attack if attack is None or isinstance(attack, str) else make_attack(attack),
-        "baseline": make_algorithm(rule, scheme, baseline) or baseline,
-        "rule": rule if isinstance(rule, str) else None,
+        "baseline": baseline,
+        "rule": rule,
         "scheme": scheme if isinstance(scheme, str) else None,
     }
-    experiment, rows = make_run(read_options(SimulationSpec, options | objects), nodes)
+    experiment, rows = make_run(read_options(SimulationSpec, options | objects), nodes, codec)
     if layers is not None:
         layers.check(experiment.manifest)
     return experiment, rows, chosen | options | {"nodes": experiment.nodes}

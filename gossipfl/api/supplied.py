@@ -1,8 +1,7 @@
-"""Converts a program's own topology, rule, scheme or attack to the classes of the simulator."""
+"""Converts a program's own topology, scheme or attack to the classes of the simulator."""
 
 from collections.abc import Callable, Iterable
-from functools import partial
-from typing import Any, Final, Protocol
+from typing import Any, Protocol, TypeGuard
 
 import attrs
 import numpy as np
@@ -12,10 +11,13 @@ from numpy.typing import NDArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.attacks.base import Attack, Insight, Lie, Poison, Vector
-from gossipfl.lab.simulation.baselines.aggregation import Aggregation, Rule, checked_model
-from gossipfl.lab.simulation.baselines.fedavg import FedAvg
+from gossipfl.lab.simulation.baselines.aggregation import checked_model
 from gossipfl.lab.simulation.baselines.supplied import NodeScheme, SuppliedScheme
 from gossipfl.lab.simulation.experiment import MakeAlgorithm
+from gossipfl.lab.simulation.naming import name_of
+from gossipfl.protocol.compression.plugin import Codec
+from gossipfl.protocol.coordinator.plugin import Rule
+from gossipfl.protocol.gossip.peer_rule import Merge
 from gossipfl.tasks.conflicts import refuse
 from gossipfl.topologies.base import Topology
 from gossipfl.topologies.edge_list import EdgeList
@@ -32,9 +34,8 @@ class PoisonsRows(Protocol):
         """The attacker's training rows: features f32[n, k], and class numbers i64[n] or values."""
 
 
-SERVER: Final = "fedavg"
 OwnTopology = Callable[..., Links] | Links | Topology
-OwnRule = Rule
+OwnRule = type[Rule] | Merge
 OwnScheme = Callable[..., NodeScheme]
 OwnAttack = Callable[[Insight], Any] | PoisonsRows | Attack
 
@@ -68,14 +69,6 @@ class _Poison(Poison):
         return name_of(self.inner)
 
 
-def name_of(part: object) -> str:
-    """The name of a function or class in results. A `partial` is named with its arguments."""
-    if isinstance(part, partial):
-        named = (f"{name}={value!r:.20}" for name, value in part.keywords.items())
-        return f"{name_of(part.func)}({', '.join([*map('{!r:.20}'.format, part.args), *named])})"
-    return str(getattr(part, "__name__", type(part).__name__))
-
-
 def make_topology(given: OwnTopology, nodes: int) -> Topology:
     """A topology from a function or from a list of links. Raises ConfigError."""
     if isinstance(given, Topology):
@@ -104,29 +97,24 @@ def make_attack(given: OwnAttack) -> Attack:
     return _Claim(given)
 
 
-def make_algorithm(
-    rule: str | OwnRule | None, scheme: str | OwnScheme, baseline: str | None
-) -> MakeAlgorithm | None:
-    """The algorithm of an own rule or scheme, or None if both are names. Raises ConfigError."""
-    own_rule = None if isinstance(rule, str) else rule
-    own_scheme = None if isinstance(scheme, str) else scheme
-    if own_scheme is not None and rule is not None:
+def is_codec(scheme: object) -> TypeGuard[type[Codec]]:
+    """Whether a program's scheme is a codec, and not a class with `send` and `merge`."""
+    if isinstance(scheme, Codec):
+        raise ConfigError(f"give the class {name_of(scheme)}, and not an object of it")
+    return isinstance(scheme, type) and issubclass(scheme, Codec)
+
+
+def make_algorithm(scheme: OwnScheme, rule: object, baseline: object) -> MakeAlgorithm:
+    """The algorithm of an own scheme, under its name. Raises ConfigError."""
+    if rule is not None:
         refuse("own scheme", "rule")
-    if baseline is not None and (own_scheme or (own_rule and baseline != SERVER)):
-        refuse(*(("own scheme", "baseline") if own_scheme else ("baseline", "rule")))
-    if own_rule is not None:
-        kind = FedAvg if baseline == SERVER else Aggregation
-        return _named(own_rule, lambda: kind(own_rule), "a rule is a name or a function")
-    if own_scheme is not None:
-        return _named(
-            own_scheme, lambda: SuppliedScheme(own_scheme), "a scheme is a name or a class"
-        )
-    return None
+    if baseline is not None:
+        refuse("own scheme", "baseline")
+    if not callable(scheme):
+        raise ConfigError(f"a scheme is a name or a class, not {scheme!r:.40}")
 
+    def make() -> SuppliedScheme:
+        return SuppliedScheme(scheme)
 
-def _named(given: object, make: MakeAlgorithm, expected: str) -> MakeAlgorithm:
-    """`make` under the name of the rule or scheme, which results show."""
-    if not callable(given):
-        raise ConfigError(f"{expected}, not {given!r:.40}")
-    make.__name__ = name_of(given)
+    make.__name__ = name_of(scheme)
     return make

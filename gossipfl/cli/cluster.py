@@ -40,6 +40,7 @@ from gossipfl.operator.backups.reminder import BACKED_UP
 from gossipfl.operator.directory import CLUSTERS, Operator
 from gossipfl.operator.ledger import Member
 from gossipfl.operator.places import cluster_flag, find_cluster, known_clusters, listed_states
+from gossipfl.protocol.compression.plugin import check_own_codec
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.protocol.security.marks import new_secret
 from gossipfl.runtime.state.home import is_locked
@@ -151,6 +152,7 @@ def create(
     if manifest is None and cluster.start is not None:
         start = read_model_file(Path(cluster.start))
         manifest = continued_manifest(name, start, spec, cluster, given)
+    check_own_codec(cluster.scheme)
     options = _options_of(spec.given | cluster.given)
     is_continual = _is_continual(cluster)
     if is_continual:

@@ -229,9 +229,12 @@ def define(
 
 
 def _read_corrections(given: dict[str, Any]) -> dict[str, Any]:
-    """False removes an option."""
+    """False removes an option. Raises ConfigError."""
+    from gossipfl.protocol.compression.plugin import check_own_codec
+
     if given["privacy"] == NO_PRIVACY:
         given["privacy"] = False
+    check_own_codec(given["scheme"])
     if given["model"]:  # the next definition can be made in another folder
         given["model"] = str(Path(given["model"]).absolute())
     return given

@@ -10,7 +10,7 @@ from gossipfl.cli.options.shared import given_options
 from gossipfl.cli.support.node_settings import load_node, uses_saved
 from gossipfl.cli.support.running import CONFIG, EVENTS, JOIN, run_device
 from gossipfl.cli.support.sections import SectionedCommand
-from gossipfl.config import KEYS, NodeConfig
+from gossipfl.config import CLASS_KEYS, KEYS, NodeConfig
 
 SECTIONS: Final = {
     "Usual options": (
@@ -46,6 +46,7 @@ SECTIONS: Final = {
     "Home Assistant and MQTT": (
         *("mqtt", "mqtt_user", "mqtt_password_file", "mqtt_authority", "mqtt_plain"),
     ),
+    "Own gossip algorithms": CLASS_KEYS,
     "Seed nodes": ("prefer_seed", "fallback_below", "fallback_after_s", "fallback_return_s"),
 }
 REST: Final = "Timing and limits"

@@ -1,6 +1,7 @@
 """`gossipfl simulate`."""
 
 import math
+import sys
 from pathlib import Path
 from typing import Any, Final
 
@@ -12,6 +13,7 @@ from gossipfl.cli.options.fields import flags_of
 from gossipfl.cli.options.headings import LEARNING_SECTIONS, START_SECTION
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.cli.support.sections import USUAL
+from gossipfl.common.class_files import split_class_file
 from gossipfl.common.options import flag_of, keyword_of, options_of, read_options, read_value
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.scenario import Conditions
@@ -23,7 +25,7 @@ SECTIONS: Final = {
         *("seeds", "sweep", "plot"),
     ),
     "Data and model": ("model", "group", "test", "held_back"),
-    "Runs": ("rule", "seed", "workers", "ray", "resume"),
+    "Runs": ("selection", "rule", "seed", "workers", "ray", "resume"),
     "Nodes": (
         *("renew_s", "repair_s", "mixing", "interval_s", "resend_s", "speed_spread", "away_s"),
         *("faults", "own_validation", "attack", "attackers", "group_size"),
@@ -192,7 +194,7 @@ def command(  # noqa: PLR0913
     else:
         click.echo(summary(study, reach) if len(cases) == 1 else compare(study, reach))
     if study.failed:
-        click.get_current_context().exit(1)
+        sys.exit(1)
 
 
 def _axis(text: str) -> tuple[str, list[tuple[Any, Any]]]:
@@ -213,6 +215,13 @@ def _axis(text: str) -> tuple[str, list[tuple[Any, Any]]]:
     context = click.get_current_context()
     found = [read_value(field, option.type_cast_value(context, each)) for each in texts]
     labels = (
-        x if isinstance(x, int | float) else each for x, each in zip(found, texts, strict=True)
+        x if isinstance(x, int | float) else each
+        for x, each in zip(found, _short_names(texts), strict=True)
     )
     return name, list(zip(labels, found, strict=True))
+
+
+def _short_names(texts: list[str]) -> list[str]:
+    """FILE.py:Class without the file, unless two values would then be alike."""
+    names = [parts[1] if (parts := split_class_file(text)) else text for text in texts]
+    return names if len({*names}) == len(names) else texts

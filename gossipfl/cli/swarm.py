@@ -19,8 +19,14 @@ from gossipfl.common.options import Within, switch
 from gossipfl.common.paths import expand
 from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.common.toml import setting
-from gossipfl.errors import OptionError
-from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, TOPOLOGY, PartitionSpec, share_or_file
+from gossipfl.lab.spec import (
+    PRIVATE_ROUNDS,
+    ROUNDS,
+    SELECTION,
+    TOPOLOGY,
+    PartitionSpec,
+    share_or_file,
+)
 from gossipfl.protocol.wire.groups import SIZE_MAX, SIZE_MIN
 from gossipfl.runtime.outfile import check_place, write_whole
 from gossipfl.tasks.conflicts import check, features_of
@@ -28,6 +34,7 @@ from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 if TYPE_CHECKING:
     from gossipfl.lab.studies.study import Study
+    from gossipfl.lab.swarm.own_classes import OwnClasses
     from gossipfl.lab.swarm.record import Result
     from gossipfl.lab.swarm.work import Work
 
@@ -40,7 +47,7 @@ PRINTED: Final = Path("-")
 SECTIONS: Final = {
     "Usual options": (
         *("data", "target", "model", "partition", "group", "test", "topology", "view", "rounds"),
-        *("interval_s", "with_seed", "rule"),
+        *("interval_s", "with_seed", "selection", "rule"),
     ),
     "Results": ("page", "baseline", "plot", "json", "report", "keep"),
     "Network and faults": ("churn", "network", "faults"),
@@ -73,10 +80,12 @@ class SwarmOptions:
         Within(SIZE_MIN, SIZE_MAX),
     )
     with_seed: bool = switch("Run a seed as well. The nodes exchange with it instead of gossiping.")
-    rule: str = setting(
-        "mean",
-        "Aggregation rule of --with-seed: one of `gossipfl seed`, or a plug-in's name. Rules other "
-        "than mean need --trust open.",
+    selection: str | None = setting(None, SELECTION, metavar="NAME")
+    rule: str | None = setting(
+        None,
+        "Aggregation rule: one of `gossipfl seed`, a plug-in's name, or FILE.py:Class. Nodes send "
+        "whole models, and merge them by this rule. With --with-seed, the seed uses it instead of "
+        "the mean, and needs --trust open.",
         metavar="NAME",
     )
     interval_s: float = setting(0.2, "Mean seconds between two rounds of a node.")
@@ -177,6 +186,7 @@ def command(
     from gossipfl.lab.swarm.comparison import Baselines
     from gossipfl.lab.swarm.namespaces import Namespaces
     from gossipfl.lab.swarm.network import Network
+    from gossipfl.lab.swarm.own_classes import OwnClasses
     from gossipfl.lab.swarm.run import Convergence, run_swarm
     from gossipfl.lab.swarm.swarm import Swarm
     from gossipfl.lab.swarm.work import app_work, data_work
@@ -184,7 +194,11 @@ def command(
     from gossipfl.transports.fault_scripts.script import QUIET, read_script
 
     # Mistakes are reported before anything takes time.
-    _check_options(options, cluster)
+    own = OwnClasses.of(
+        cluster.scheme, options.selection, None if options.with_seed else options.rule
+    )
+    _check_options(options, cluster, own)
+    cluster = own.with_scheme(cluster)
     check({"swarm"} | (features_of(spec) & {"environment"}))
     size = options.group_size
     if cluster.secure_aggregation:
@@ -210,14 +224,15 @@ def command(
         baselines = None
         if options.baseline:
             shape = options.topology or f"random:{min(options.view, nodes - 1)}"
-            baselines = Baselines.of(work, options.baseline, shape, size, plan)
+            baselines = Baselines.of(work, options.baseline, shape, size, plan, own)
         for text in filter(None, (work.table, *(f"note: {each}" for each in app.notes()))):
             click.echo(text, err=True)
         click.echo(f"Model: {work.manifest.summary()}\nStarting the nodes.", err=True)
         warm_kernels(manifest=work.manifest)
         swarm = Swarm(directory, work.manifest, work.sources, network, group_size=size)
         if options.with_seed or cluster.secure_aggregation:
-            swarm.link_by_peers(view=options.view, with_seed=options.with_seed, rule=options.rule)
+            rule = options.rule or "mean"
+            swarm.link_by_peers(view=options.view, with_seed=options.with_seed, rule=rule)
         elif options.topology is None or graph is None:
             swarm.link_by_mdns(view=options.view)
         elif graph.ids is None:
@@ -227,7 +242,7 @@ def command(
         is_private = work.manifest.promises_privacy  # it has a fixed number of steps
         rounds = options.rounds or (PRIVATE_SWARM_ROUNDS if is_private else ROUNDS)
         convergence = Convergence(rounds if is_private else rounds // 2, rounds)
-        flags = ["--interval-s", str(options.interval_s), "--seed", str(spec.seed)]
+        flags = ["--interval-s", str(options.interval_s), "--seed", str(spec.seed), *own.flags]
         if isinstance(work.manifest, ForeignManifest) and nodes > 1:
             flags += ["--settle-s", str(APP_SETTLE_S)]
         links = "groups" if cluster.secure_aggregation else options.topology or "random links"
@@ -251,19 +266,19 @@ def command(
         raise click.ClickException("; ".join(map(": ".join, study.failed.items())))
 
 
-def _check_options(options: SwarmOptions, cluster: ClusterSpec) -> None:
-    """Raises ConfigError for options that do not combine, and for a rule that no seed would run."""
+def _check_options(options: SwarmOptions, cluster: ClusterSpec, own: "OwnClasses") -> None:
+    """Raises ConfigError for options that do not combine."""
     from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 
-    features = features_of(options, cluster) - {"rule"}  # in the table, that is the simulator's
+    features = features_of(options, own.with_scheme(cluster)) - {"rule", "selection"}
+    features |= own.features
     if options.with_seed:
         features.add("swarm seed")
-    if options.rule != "mean":
-        if not options.with_seed:
-            raise OptionError("--rule says how a seed combines updates: add --with-seed")
+    seed_rule = options.rule if options.with_seed and options.rule else "mean"
+    if seed_rule != "mean":
         features.add("robust rule")
     check(features)
-    CoordinatorSettings(rule=options.rule).check_trust(cluster.trust)
+    CoordinatorSettings(rule=seed_rule).check_trust(cluster.trust)
 
 
 def _write(result: "Result", work: "Work", study: "Study | None", options: SwarmOptions) -> None:

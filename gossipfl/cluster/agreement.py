@@ -18,8 +18,9 @@ from numpy.typing import NDArray
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.class_files import is_shared_name
 from gossipfl.common.conversion import Writer
-from gossipfl.common.plugins import is_full_name
+from gossipfl.common.plugins import Given, is_full_name
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.learning.learner import Learner, RateLimited
@@ -85,8 +86,26 @@ def _check_trust(agreement: "Agreement", _: object, trust: str) -> None:
 
 
 def _check_codec(agreement: "Agreement", _: object, name: str) -> None:
-    if name and not (is_full_name(name) and agreement.scheme == "anchored"):
-        raise ConfigError(f'codec is PACKAGE/NAME with the scheme "anchored", not {name[:80]!r}')
+    is_valid = is_full_name(name) or is_shared_name(name)
+    if name and not (is_valid and agreement.scheme == "anchored"):
+        raise ConfigError(
+            f'codec is PACKAGE/NAME or class:NAME with the scheme "anchored", not {name[:80]!r}'
+        )
+
+
+@frozen
+class CodecSetup:
+    """What a device or a simulation adds to the plug-in's codec that an agreement names.
+
+    own: the owner's --scheme, which has the code of a `class:NAME`.
+    rng: the codec's generator. Default: one with the agreement's random seed.
+    """
+
+    own: Given | None = None
+    rng: np.random.Generator | None = None
+
+
+NO_SETUP: Final = CodecSetup()
 
 
 @frozen(kw_only=True, slots=False, getstate_setstate=True)
@@ -100,8 +119,8 @@ class Agreement(ABC):
     bits: per parameter in a message: 1, 2, or "auto".
     trust: "closed" if all members are trusted, or "open" if some can be hostile; see SECURITY.md.
     start: the trained model with which all nodes begin, or None if the random seed gives it.
-    codec: PACKAGE/NAME of a plug-in that replaces the sparse codec, or "". Earlier releases name
-        this field when they ask for an update.
+    codec: a plug-in that replaces the sparse codec, or "". It is PACKAGE/NAME, or class:NAME for a
+        class without a package. Earlier releases name this field when they ask for an update.
     """
 
     cluster: str = field(validator=_check_name)
@@ -266,21 +285,31 @@ class Agreement(ABC):
         """The 16-byte id of this agreement."""
         return id_of_body(self.body)
 
-    def make_scheme(self, codec: Codec | None = None, limit: Limit | None = None) -> Scheme:
+    def make_scheme(
+        self,
+        codec: Codec | None = None,
+        limit: Limit | None = None,
+        setup: CodecSetup = NO_SETUP,
+        *,
+        has_rule: bool = False,
+    ) -> Scheme:
         """The scheme for exchanges between neighbours.
 
         codec: default: that of `make_codec`. limit: returns the maximum length of the payloads that
             this node sends.
+        has_rule: whether a rule merges the whole models of the scheme "plain".
         Raises ConfigError for a limit with whole models.
         """
-        codec = codec or self.make_codec()
+        codec = codec or self.make_codec(setup)
         if self.scheme == "plain":
             if limit is not None:
                 raise ConfigError("plain gossip sends whole models: remove the limits on bytes")
-            from gossipfl.protocol.gossip.plain import PlainGossip  # few clusters need it
+            from gossipfl.protocol.gossip.peer_rule import UnmergedGossip  # few clusters need them
+            from gossipfl.protocol.gossip.plain import PlainGossip
 
-            return PlainGossip(codec)
-        resync_codec = self._compressing(RESYNC_RATIO, 2, limit)
+            return UnmergedGossip(codec) if has_rule else PlainGossip(codec)
+        assert not has_rule, "the table of conflicts refuses it"
+        resync_codec = self._compressing(RESYNC_RATIO, 2, setup, limit)
         if limit is not None:
             codec = LimitedCodec(codec, self.keep_ratio, limit)
         weight_max = 1.0
@@ -290,14 +319,16 @@ class Agreement(ABC):
             weight_max = WEIGHT_MAX
         return AnchoredGossip(codec, resync_codec, self._first_anchor(), weight_max)
 
-    def make_central(self, *, is_seed: bool, limit: Limit | None = None) -> CentralLinks:
+    def make_central(
+        self, *, is_seed: bool, limit: Limit | None = None, setup: CodecSetup = NO_SETUP
+    ) -> CentralLinks:
         """The scheme for links between seeds and clients.  is_seed: the end at which it is used.
 
         In open clusters updates are complete, because robust aggregation rules need all entries.
         """
         is_closed = self.trust == "closed"
         ratio = update_ratio(self.keep_ratio, self.parameters) if is_closed else WHOLE
-        codec = self._compressing(ratio, "auto", limit)
+        codec = self._compressing(ratio, "auto", setup, limit)
         return CentralLinks(codec, self._first_anchor(), is_seed=is_seed, merges=is_closed)
 
     def _first_anchor(self) -> Initial:
@@ -318,21 +349,26 @@ class Agreement(ABC):
         judge = learner.relative_loss if isinstance(learner, RateLimited) else None
         return RobustMixing(self.parameters, seed, judge)
 
-    def make_codec(self) -> Codec:
+    def make_codec(self, setup: CodecSetup = NO_SETUP) -> Codec:
         """The codec for differences of the vector."""
         if self.scheme == "plain":
             return DenseCodec(self.parameters)
-        return self._compressing(self.keep_ratio, self.bits)
+        return self._compressing(self.keep_ratio, self.bits, setup)
 
     def _compressing(
-        self, keep_ratio: float, bits: Literal[1, 2, "auto"], limit: Limit | None = None
+        self,
+        keep_ratio: float,
+        bits: Literal[1, 2, "auto"],
+        setup: CodecSetup,
+        limit: Limit | None = None,
     ) -> Codec:
         """The cluster's codec at this keep ratio. Raises ConfigError for an unusable plug-in."""
         codec: Codec
         if self.codec:
-            from gossipfl.protocol.compression.plugin import open_codec
+            from gossipfl.protocol.compression.plugin import find_codec, open_codec
 
-            codec = open_codec(self.codec, self.ranges, keep_ratio)
+            rng = setup.rng or np.random.default_rng(self.seed)
+            codec = open_codec(find_codec(self.codec, setup.own), self.ranges, keep_ratio, rng)
             if limit is not None:
                 codec.check_shrinks()
         else:

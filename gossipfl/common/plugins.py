@@ -1,12 +1,15 @@
 """Finds tasks, sources, codecs and the like by name: built in, or from installed packages.
 
 A package offers a class under an entry point. A name is only ever looked up among these, so no
-manifest or address can make a node import code that its owner has not installed.
+manifest or address can make a node import code that its owner has not installed. Only
+`Registry.load` also takes a file or a class, and it is for the owner's own options.
 """
 
+import inspect
 import re
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from functools import cache
 from pkgutil import resolve_name
 from types import FrameType
@@ -14,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from attrs import frozen
 
+from gossipfl.common.class_files import load_class, place_in_files, split_class_file
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 
@@ -21,6 +25,8 @@ if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
 T = TypeVar("T")
+# How an owner selects a plug-in: its name, FILE.py:Class, or the class.
+Given = str | type
 # NAME or PACKAGE/NAME. Messages repeat the package in a command, so it has no special characters.
 _NAME: Final = re.compile(r"(?:([a-z0-9][a-z0-9-]{0,63})/)?([a-z][a-z0-9._+-]{0,63})")
 # The package of each top-level module from which a plug-in has been loaded.
@@ -33,6 +39,49 @@ class PluginError(ConfigError):
 
 class NotInstalled(PluginError):
     """Nothing built in or installed has this name."""
+
+
+@frozen
+class Plugin(Generic[T]):
+    """A class that was loaded, and the errors that name it.
+
+    title: such as "the rule lab/clipped".  is_own: whether it was given as a file or a class.
+    """
+
+    kind: type[T]
+    title: str
+    is_own: bool = False
+
+    def create(self, *arguments: object) -> T:
+        """A new object. Raises PluginError."""
+        try:
+            return self.kind(*arguments)
+        except Exception as error:  # a plug-in can raise anything
+            raise self.failure(error) from error
+
+    def failure(self, error: Exception) -> PluginError:
+        """The error for an exception of its code."""
+        return self.fault(f"has failed: {self.describe(error)}")
+
+    def fault(self, problem: str) -> PluginError:
+        """problem: a sentence without its subject, such as "must return bytes"."""
+        if self.is_own:
+            return PluginError(f"{self.title}{_defined_at(self.kind)} {problem}")
+        return PluginError(f"{self.title} {problem}. Update that package")
+
+    def describe(self, error: Exception) -> str:
+        """See `describe_failure`."""
+        bases = (each for each in self.kind.__mro__ if not each.__module__.startswith("gossipfl."))
+        members = (member for base in bases for member in vars(base).values())
+        files = {each.__code__.co_filename for each in members if inspect.isfunction(each)}
+        return describe_failure(error, files)
+
+
+def _defined_at(kind: type) -> str:
+    """Its file and line in parentheses. A class of a notebook has none."""
+    with suppress(OSError, TypeError):
+        return f" ({inspect.getfile(kind)}:{inspect.getsourcelines(kind)[1]})"
+    return ""
 
 
 @frozen
@@ -67,14 +116,34 @@ class Registry(Generic[T]):
             raise PluginError(
                 f"{what} cannot be loaded: {type(error).__name__}: {error}. {remedy}"
             ) from error
-        if not (isinstance(found, type) and issubclass(found, resolve_name(self.base))):
-            base = self.base.rpartition(":")[2]
-            raise PluginError(f"{what} is broken: {entry.value} is no subclass of {base}")
-        if lacking := ", ".join(sorted(getattr(found, "__abstractmethods__", ()))):
-            raise PluginError(f"{what} is incomplete: {entry.value} has to define {lacking}")
+        found = self._checked(found, what, entry.value)
         for module in {x.partition(".")[0] for x in (entry.module, found.__module__)}:
             if module != "gossipfl":
                 _PACKAGES[module] = package
+        return found
+
+    def load(self, given: Given) -> Plugin[T]:
+        """Like `find`, but it also takes FILE.py:Class and a class. Raises ConfigError.
+
+        It runs that file, so `given` must never come from another device.
+        """
+        found: object = given
+        if file := split_class_file(given):
+            found = load_class(*file)
+        elif isinstance(given, str):
+            if given.endswith(".py"):
+                raise PluginError(f"name the {self.kind}'s class too: {given}:Class")
+            return Plugin(self.find(given), f"the {self.kind} {self.full_name(given)}")
+        name = getattr(found, "__name__", f"{found!r:.40}")
+        title = f"the {self.kind} {name}"
+        return Plugin(self._checked(found, title, str(given) if file else name), title, True)
+
+    def _checked(self, found: object, what: str, source: str) -> type[T]:
+        if not (isinstance(found, type) and issubclass(found, resolve_name(self.base))):
+            base = self.base.rpartition(":")[2]
+            raise PluginError(f"{what} is broken: {source} is no subclass of {base}")
+        if lacking := ", ".join(sorted(getattr(found, "__abstractmethods__", ()))):
+            raise PluginError(f"{what} is incomplete: {source} has to define {lacking}")
         return found
 
     def full_name(self, name: str) -> str:
@@ -155,11 +224,15 @@ def is_full_name(name: str) -> bool:
     return "/" in name and _NAME.fullmatch(name) is not None
 
 
-def describe_failure(error: BaseException) -> str:
-    """An error and its place in a plug-in. Its text can quote a peer's bytes, so it is cleaned."""
+def describe_failure(error: BaseException, files: Collection[str] = ()) -> str:
+    """An error and its place in a plug-in. Its text can quote a peer's bytes, so it is cleaned.
+
+    files: those of a plug-in that has no package.
+    """
     text = re.sub(r"[^!-~]+", " ", str(error)[:200])
-    place = place_in_plugin(reversed([*traceback.walk_tb(error.__traceback__)]))
-    where = f" at {place[1]}" if place else ""
+    in_package = place_in_plugin(reversed([*traceback.walk_tb(error.__traceback__)]))
+    place = in_package[1] if in_package else place_in_files(error, files)
+    where = f" at {place}" if place else ""
     return f"{type(error).__name__}{where}: {text}"
 
 

@@ -69,6 +69,11 @@ def _string(value: object) -> str:
     return str(value)
 
 
+def _name_or_class(value: object) -> str | type | None:
+    """Only Python can give a class."""
+    return value if value is None or isinstance(value, type) else _string(value)
+
+
 def _list(value: object) -> list[Any] | tuple[Any, ...]:
     if not isinstance(value, list | tuple):
         raise ValueError(f"{value!r} is not a list: write [{value!r}]")
@@ -120,6 +125,7 @@ def write_pair(name: str, text: str) -> str:
 _READER: Final = Reader(
     {
         str: _string,
+        str | type | None: _name_or_class,
         bool: _boolean,
         int: _whole,
         float: _real,

@@ -18,6 +18,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.job import Job
+from gossipfl.jobs.own_classes import check_own_classes
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.learning.learner import Learner
 from gossipfl.runtime.observer import Observer
@@ -64,6 +65,7 @@ def open_job(
     may_fail: whether the job begins without the rows that do not suit the model.
     An app must prove that it trains. Raises ConfigError, DataError or TrainingFailed.
     """
+    check_own_classes(config, agreement)
     apps = {name: getattr(config, name.replace("-", "_")) for name in FRAMEWORKS}
     if isinstance(agreement, ForeignManifest):
         learner = _open_app(config, agreement, own_key, observer)

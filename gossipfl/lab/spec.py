@@ -21,6 +21,7 @@ if TYPE_CHECKING:  # `--help` loads this file
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.data.preprocessing.arrays import Arrays
     from gossipfl.lab.simulation.attacks.base import Attack
+    from gossipfl.lab.simulation.baselines.aggregation import AnyRule
     from gossipfl.lab.simulation.experiment import MakeAlgorithm
     from gossipfl.topologies.base import Topology
 
@@ -31,6 +32,10 @@ PRIVATE_ROUNDS: Final = STEPS * ROUNDS_A_STEP + MIXING_ROUNDS
 TOPOLOGY: Final = (
     "Topology: complete, ring, torus, random:4, base:2 and others (see `gossipfl topology list`), "
     "or edges:FILE."
+)
+SELECTION: Final = (
+    "Peer selection, which chooses the neighbour of each exchange: random (the default), "
+    "FILE.py:Class, or a plug-in's name."
 )
 
 
@@ -133,13 +138,20 @@ class SimulationSpec(Scenario):
         metavar="NAME",
         parse=_as_given,
     )
-    rule: str | None = setting(
+    selection: str | type | None = setting(
         None,
-        "Aggregation rule to simulate instead of --scheme: mean, median, trimmed:SHARE, "
-        "krum:ATTACKERS, multi-krum:ATTACKERS:KEPT, or a plug-in's name. Nodes send whole models "
-        "to their neighbours, and merge those that arrive by this rule. With --baseline fedavg, "
-        "the server does.",
+        f"{SELECTION} Other algorithms than gossip ignore it.",
         metavar="NAME",
+        parse=_as_given,
+    )
+    rule: "AnyRule | None" = setting(
+        None,
+        "Aggregation rule: mean, median, trimmed:SHARE, krum:ATTACKERS, multi-krum:ATTACKERS:KEPT, "
+        "a plug-in's name or FILE.py:Class. In synchronous rounds, nodes send whole models to all "
+        "neighbours, and merge them by this rule. With --scheme plain or --selection, they "
+        "exchange with one at a time, as real nodes do. With --baseline fedavg, the server merges.",
+        metavar="NAME",
+        parse=_as_given,
     )
     attack: "str | Attack | None" = setting(
         None,

@@ -17,6 +17,7 @@ STATE: Final = SEED
 NODE_KEYS: Final = (
     *SHARED_KEYS,
     *("listen_web", "advertise", "page", "page_password_file", "lateness_interval_s", "rounds"),
+    "scheme",
 )
 
 

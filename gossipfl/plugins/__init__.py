@@ -5,6 +5,7 @@ from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.schema import Schema
 from gossipfl.protocol.compression.plugin import Codec
 from gossipfl.protocol.coordinator.plugin import Rule
+from gossipfl.protocol.gossip.selection import Peer, RandomSelection, Selection
 from gossipfl.sources.front_ends.front_end import FrontEnd, Window
 from gossipfl.sources.live.driver import Driver, Sensor, Sink, Value, choice_of, number_of
 from gossipfl.tasks.classification.task import Classification
@@ -22,9 +23,12 @@ __all__ = [
     "EncodedRegression",
     "ExampleBuilder",
     "FrontEnd",
+    "Peer",
+    "RandomSelection",
     "Regression",
     "Rule",
     "Schema",
+    "Selection",
     "Sensor",
     "Sink",
     "Task",

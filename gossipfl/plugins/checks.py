@@ -1,5 +1,7 @@
 """Checks for the tests of a plug-in. Each finds an installed class by its name, as a node does.
 
+Those of codecs, rules and selections also take FILE.py:Class, or the class.
+
 They raise AssertionError with what to correct, or ConfigError if the class cannot be loaded. An
 error of the plug-in's own code passes through with its traceback.
 """
@@ -7,6 +9,7 @@ error of the plug-in's own code passes through with its traceback.
 import inspect
 import io
 import json
+import math
 import time
 from collections.abc import Mapping
 from os import PathLike
@@ -22,11 +25,13 @@ from attrs import evolve
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.api.model import load, train
 from gossipfl.common.addresses import parse_source_address
+from gossipfl.common.plugins import Given
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.errors import PeerError, first_error
-from gossipfl.protocol.compression.plugin import ENTRY_MAX, open_codec
+from gossipfl.protocol.compression.plugin import CODECS, ENTRY_MAX, open_codec
 from gossipfl.protocol.coordinator.plugin import open_rule
+from gossipfl.protocol.gossip.selection import Peer, Selector
 from gossipfl.sources.front_ends.front_end import Window
 from gossipfl.sources.front_ends.registry import FRONT_ENDS
 from gossipfl.sources.live.driver import Driver, Sensor, Sink, Value
@@ -223,20 +228,22 @@ def _checked(readings: Mapping[Any, Any]) -> dict[str, Value]:
     return {sensor.name: value for sensor, value in readings.items()}
 
 
-def check_codec(name: str, keep_ratio: float = 0.02) -> dict[str, float]:
+def check_codec(name: Given, keep_ratio: float = 0.02) -> dict[str, float]:
     """Sends usual and extreme residuals from one object to another, as two nodes do.
 
     Returns the "bytes" for 1,000 normal values, and the "error" as a share of their length.
     """
     size = 1000
     tensors = (0, 900), (900, 999), (999, size)
-    sender = open_codec(name, tensors, keep_ratio)
+    source = CODECS.load(name)
+    sender = open_codec(source, tensors, keep_ratio, np.random.default_rng(1))
 
     def send(values: Any, ratio: float) -> tuple[bytes, float]:
         """The payload, and the length of what it leaves out."""
         residual = np.array(values, np.float32)
         payload = sender.encode(residual, ratio)
-        delta = open_codec(name, tensors, keep_ratio).decode(payload)
+        receiver = open_codec(source, tensors, keep_ratio, np.random.default_rng(2))
+        delta = receiver.decode(payload)
         _require(delta == sender.decode(payload), "let decode depend only on the payload")
         residual[delta.indices] -= delta.values
         return payload, float(np.linalg.norm(residual))
@@ -258,7 +265,7 @@ def check_codec(name: str, keep_ratio: float = 0.02) -> dict[str, float]:
     return {"bytes": len(payload), "error": error / length}
 
 
-def check_rule(name: str) -> None:
+def check_rule(name: Given) -> None:
     """Combines rounds of 1, 2 and 9 updates: different, equal, empty and extreme ones."""
     combine = open_rule(name)
     rng = np.random.default_rng(0)
@@ -269,3 +276,23 @@ def check_rule(name: str) -> None:
             combine(np.float32(factor) * updates, weights.copy())
         step = combine(np.tile(updates[0], (count, 1)), weights)
         _require(step @ updates[0] > 0, "if all updates are equal, return one in their direction")
+
+
+def check_selection(name: Given) -> None:
+    """Chooses among 1, 2 and 9 peers: some that were never met, usual ones, and equal ones."""
+
+    def choices() -> list[str]:
+        selector = Selector(name, np.random.default_rng(0))
+        facts = np.random.default_rng(1)
+        chosen = []
+        for count in (1, 2, 9) * 10:
+            usual = facts.exponential(size=(count, 2))
+            for values in (np.full_like(usual, math.inf), usual, np.zeros_like(usual)):
+                peers = [
+                    Peer(name=f"node-{x}", rows=100 * x, idle_s=idle_s, delta_norm=norm)
+                    for x, (idle_s, norm) in enumerate(values.tolist())
+                ]
+                chosen.append(selector.choose(peers[0], peers, lambda peer: peer).name)
+        return chosen
+
+    _require(choices() == choices(), "take all random numbers from `rng`, so that runs repeat")

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.common.class_files import shared_name
 from gossipfl.common.options import flag_of, options_of, read_options
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
@@ -72,6 +73,8 @@ def for_members(options: Options) -> dict[str, Any]:
     """The options for a draft, which all members read. It must not name a left-out column."""
     private = WITHOUT, UNOFFERED, NAMED_COLUMNS, RESTRICTIONS
     public = {key: each for key, each in options.items() if key not in private}
+    if public.get("scheme"):
+        public["scheme"] = shared_name(public["scheme"])  # without the operator's path
     hidden = options.get(WITHOUT, ())
     for key in public.keys() & _BY_COLUMN if hidden else ():
         public[key] = tuple(x for x in public[key] if not find_name(x.partition("=")[0], hidden))

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 from attrs import frozen
 
+from gossipfl.common.class_files import is_shared_name, shared_name
 from gossipfl.common.limits import PIECES_MAX
 from gossipfl.common.options import POSITIVE, Within, options_of, part, parts, switch, values_of
 from gossipfl.common.plugins import NotInstalled, is_full_name
@@ -308,7 +309,7 @@ class ClusterSpec:
     scheme: str = setting(
         "anchored",
         "Content of the messages: compressed updates (anchored), whole models for comparison "
-        "(plain), or updates that the codec of a plug-in compresses (its name).",
+        "(plain), or updates that the codec of a plug-in compresses (its name, or FILE.py:Class).",
         metavar="NAME",
     )
     keep_ratio: float | None = setting(
@@ -358,9 +359,14 @@ class ClusterSpec:
     given: frozenset[str] = frozenset()
 
     def codec(self) -> str:
-        """PACKAGE/NAME if the scheme is a plug-in's codec, or else "". Raises ConfigError."""
+        """The manifest's name for a plug-in's codec, or else "". Raises ConfigError.
+
+        These options can come from a draft, and so from another device. So no file is imported.
+        """
         if self.scheme in ("anchored", "plain"):
             return ""
+        if is_shared_name(name := shared_name(self.scheme)):
+            return name
         from gossipfl.protocol.compression.plugin import CODECS
 
         names = ["anchored", "plain", *CODECS.names()]
@@ -371,7 +377,7 @@ class ClusterSpec:
                 raise
             raise OptionError(
                 f"--scheme is {' or '.join(names)}, not {self.scheme[:80]!r}. "
-                "If that is a plug-in's codec, install its package"
+                "If that is a plug-in's codec, install its package, or write FILE.py:Class"
             ) from None
         return CODECS.full_name(self.scheme)
 

@@ -292,6 +292,7 @@ def test_every_flag_reaches_its_setting(key):
         "bytes_per_day": ("1000000", 1_000_000),
         "max_message_bytes": ("350", 350),
         "prefer_seed": ("", True),
+        **dict.fromkeys(("selection", "rule", "scheme"), ("own.py:Own", "own.py:Own")),
     }
     text, value = given.get(key, ("3", 3))
     flag = key.replace("_", "-")

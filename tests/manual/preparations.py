@@ -4,6 +4,7 @@ import csv
 import json
 import os
 import runpy
+import shutil
 import socket
 import subprocess
 import sys
@@ -225,6 +226,10 @@ def model_of_a_plugin(_: Reader) -> None:
     subprocess.run(command, env=os.environ | {"PYTHONPATH": path}, check=True)
 
 
+def own_selection(_: Reader) -> None:
+    shutil.copy(DOCS.parent / "examples/own_selection.py", ".")
+
+
 def home_power(_: Reader) -> None:
     """Four weeks of a home with a peak in each evening, until 2026-01-05 13:00."""
     rng, hours = np.random.default_rng(0), np.arange(28 * 24 + 14)
@@ -297,6 +302,7 @@ PREPARATIONS: Final[dict[str, Callable[[Reader], object]]] = {
     "guides/labels.md#name-a-fault": running_rooms,
     "guides/life.md#revoke": cluster_with_shed,
     "guides/one-image.md#invite-the-batch": invited_batch,
+    "guides/own-algorithm.md#simulate-it": own_selection,
     "guides/plugins.md#a-task": model_of_a_plugin,
     "guides/predictions.md#confidence-threshold": partial(running_pump, newest=4.0, sure=90),
     "guides/predictions.md#out-of-range-inputs": partial(running_pump, newest=29.0),

@@ -49,6 +49,7 @@ PROGRAMS: Final = {
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these
 # sections are those of compiled code with 256-bit vectors. Other processors compare the words.
 DEPEND_ON_ROUNDING: Final = {
+    "guides/own-algorithm.md#simulate-it",
     "guides/seeds.md#fewer-bytes",
     "guides/simulation.md#simulation",
     "guides/simulation.md#compare-algorithms",

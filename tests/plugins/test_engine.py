@@ -17,7 +17,7 @@ from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.plugins.checks import check_codec, check_rule
 from gossipfl.protocol.compression import Delta
-from gossipfl.protocol.compression.plugin import PluginCodec, open_codec
+from gossipfl.protocol.compression.plugin import CODECS, PluginCodec, open_codec
 from gossipfl.protocol.coordinator.rules import make_rule
 from tests.examples.conftest import EXAMPLES
 from tests.simulation.cluster import MANIFEST, SteadyCluster, until
@@ -101,7 +101,7 @@ def test_the_check_says_what_is_wrong_with_a_codec(codec, payload, remedy):
 def test_limits_on_bytes_need_a_codec_that_shrinks(codec):
     codec(CODEC.format("x.tobytes()"))
     with pytest.raises(ConfigError, match="remove the limits on bytes"):
-        open_codec("own", ((0, 100),), 0.1).check_shrinks()
+        open_codec(CODECS.load("own"), ((0, 100),), 0.1, np.random.default_rng(0)).check_shrinks()
 
 
 def test_only_a_manifest_with_a_codec_has_the_field_and_it_opens_without_the_package():
@@ -147,10 +147,10 @@ def test_the_check_says_what_is_wrong_with_a_rule(offer, step, remedy):
 @pytest.mark.parametrize(
     ("flags", "remedy"),
     [
-        ("--rule median", "add --with-seed"),
+        ("--rule median --trust open", "--trust open cannot be combined with --scheme plain"),
         ("--rule median --with-seed", "--trust open"),
         ("--rule lab/own --with-seed", "install or update the package lab"),
     ],
 )
-def test_a_swarm_refuses_a_rule_that_no_seed_would_run(refused, flags, remedy):
+def test_a_swarm_refuses_a_rule_that_cannot_run(refused, flags, remedy):
     assert remedy in refused("swarm", "2", *flags.split())

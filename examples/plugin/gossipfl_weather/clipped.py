@@ -1,4 +1,4 @@
-"""A seed's rule: the mean of the updates, each shortened to the median length."""
+"""A rule: the mean of the updates, each shortened to the median length."""
 
 import numpy as np
 

@@ -10,6 +10,7 @@ from attrs import Factory, define, field
 
 from gossipfl.errors import PeerError, Unreachable
 from gossipfl.protocol.coordinator.links import link_to
+from gossipfl.protocol.gossip.history import History
 from gossipfl.protocol.gossip.spreading import Contact
 from gossipfl.protocol.membership.active_view import ActiveView
 from gossipfl.protocol.membership.records import Id, id_of
@@ -45,6 +46,7 @@ class Neighbour:
     requested_s: when the peer last opened an exchange.
     warmth: number of exchanges that were ever made with this peer.
     exchanges, samples: exchanges on this link, and the peer's weight in the newest one.
+    history: what a selection and a rule need to know of these exchanges.
     contact: which input statistics the peer knows.
     waiting: posted messages that have not left yet.
     busy_s: when the fragments of long messages should have left.
@@ -75,6 +77,7 @@ class Neighbour:
     warmth: int = 0
     exchanges: int = 0
     samples: int = 0
+    history: History = Factory(History)
     contact: Contact = Factory(Contact)
     waiting: int = 0
     busy_s: float = 0.0

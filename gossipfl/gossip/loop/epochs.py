@@ -165,10 +165,13 @@ class EpochRounds(Rounds):
             await trio.sleep(epoch_s / 2 / LOOKS)
 
     def _choose_neighbours(self) -> list[Neighbour]:
-        """Ready ones in random order. Those that only follow come last."""
+        """Ready ones, by default in random order. Those that only follow then come last."""
         ready = [peer for peer in self._candidates() if self._is_ready(peer)]
         ready.sort(key=lambda peer: (peer.follows, self._rng.random()))
-        chosen = ready[: 1 if self._is_plain else EXCHANGES_MAX]
+        chosen: list[Neighbour] = []
+        while ready and len(chosen) < (1 if self._is_plain else EXCHANGES_MAX):
+            chosen.append(self._selector.choose(ready[0], ready, self._mixer.describe))
+            ready.remove(chosen[-1])
         if self._pace is not None:
             self._pace.take_new_links()
             self._pace.exchanges_a_round = max(1, len(chosen))

@@ -24,6 +24,7 @@ from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
 from gossipfl.protocol.coordinator.fallback import Mode
 from gossipfl.protocol.coordinator.links import Purpose
 from gossipfl.protocol.gossip.choice import choose_neighbour, prefer_training
+from gossipfl.protocol.gossip.selection import Selector
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.environment import has_threads, run_inline
 from gossipfl.runtime.flags import until_set
@@ -61,6 +62,7 @@ class Rounds:
         self._silence_s = context.config.membership.probe_interval_s
         self._observer = context.observer
         self._rng = context.rng
+        self._selector = Selector(context.config.selection, context.rng.spawn(1)[0])
         self._run_blocking = context.run_blocking
         self._progress = context.progress
         self._may_show_scores = context.agreement.protection.is_plain("scores")
@@ -159,6 +161,7 @@ class Rounds:
             self._is_stale = False  # there is something to learn again
         await self._pauses.measure()
         self._note_pause()
+        self._mixer.apply_rule(self._candidates(), self._releases.keeps_from)
         await self._learn()
         if self._pace is not None and self._progress.pause is None:
             self._pace.note_round()
@@ -201,16 +204,22 @@ class Rounds:
 
     async def _exchange(self, nursery: trio.Nursery, *, is_quiet: bool) -> None:
         if not self._fallback.replaces_neighbours() and not is_quiet:
-            candidates = prefer_training(self._candidates(), lambda peer: peer.follows, self._rng)
-            silent = [peer for peer in candidates if self._is_silent(peer)]
-            fresh = [] if self._pace is None else self._pace.take_new_links()
-            neighbour = choose_neighbour(fresh or silent, self._is_ready, self._rng)
-            neighbour = neighbour or choose_neighbour(candidates, self._is_ready, self._rng)
-            if neighbour is not None:
+            drawn = self._draw_neighbour()
+            if drawn is not None:
+                ready = filter(self._is_ready, self._candidates())
+                neighbour = self._selector.choose(drawn, ready, self._mixer.describe)
                 await self._offer(nursery, neighbour)
         turn = self._fallback.turn()
         if turn is not None and not self._releases.keeps_from(turn[0]):
             await self._offer(nursery, *turn)
+
+    def _draw_neighbour(self) -> Neighbour | None:
+        """A ready one at random. New links and silent neighbours have priority."""
+        candidates = prefer_training(self._candidates(), lambda peer: peer.follows, self._rng)
+        silent = [peer for peer in candidates if self._is_silent(peer)]
+        fresh = [] if self._pace is None else self._pace.take_new_links()
+        neighbour = choose_neighbour(fresh or silent, self._is_ready, self._rng)
+        return neighbour or choose_neighbour(candidates, self._is_ready, self._rng)
 
     async def _settle(self, settle_s: float) -> None:
         """Wait until the cluster agrees on input statistics, or until this node seems to be alone.

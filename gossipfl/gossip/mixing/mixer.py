@@ -1,6 +1,7 @@
 """Runs the exchanges of one node: the core decides, this file remembers and sends."""
 
-from typing import Final
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import trio
@@ -16,10 +17,14 @@ from gossipfl.protocol.gossip.health import Health
 from gossipfl.protocol.gossip.link import Applied, LinkState, Record, Side
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.selection import Peer
 from gossipfl.protocol.wire.messages import Request
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.durations import Durations
 from gossipfl.runtime.state.saved import LinksCheckpoint, Saved
+
+if TYPE_CHECKING:
+    from gossipfl.protocol.gossip.peer_rule import Merge
 
 LATENCIES_MAX: Final = 1000
 # A request is not repeated before a link of this speed could have carried it.
@@ -43,19 +48,24 @@ class Mixer:
         scheme: Scheme,
         central: CentralLinks,
         health: Health | None,
+        rule: "Merge | None" = None,
     ) -> None:
         """Restore the saved links, and repeat on the replica what it missed.
 
         replica: as of the latest checkpoint of the model.
         scheme: of exchanges between ordinary nodes, and between seeds.
         central: of exchanges between a seed and its clients.
-        health: protects the model from ruined neighbours; None where robust mixing or a seed does.
+        health: protects the model from ruined neighbours; None where robust mixing, a rule or
+            a seed does.
+        rule: merges the models of neighbours, if the scheme does not.
         """
         seat = context.job.coordinator
         self.replica = replica
         self.central = central
         self.health = health
         self._scheme = scheme
+        self._rule = rule
+        self._shifts = replica.shifts
         self._extra_links = context.extra_links
         self._links_max = _links_to_keep(context) + (0 if seat is None else seat.clients_max)
         self._allowance = context.allowance
@@ -95,6 +105,29 @@ class Mixer:
         self.replica.restore(model)
         if self.health is not None:
             self.health.follow(self.replica)
+
+    def describe(self, neighbour: Neighbour) -> Peer:
+        """What a selection may know of it."""
+        return Peer.of(neighbour.name, neighbour.history, self._scheme, trio.current_time())
+
+    def apply_rule(
+        self, neighbours: Sequence[Neighbour], keeps_from: Callable[[Neighbour], bool]
+    ) -> None:
+        """Merge their newest models, if the node has a rule. Raises ConfigError if that fails.
+
+        keeps_from: whether a release rules out a neighbour's model for now.
+        """
+        if self._rule is None:
+            return
+        from gossipfl.protocol.gossip.peer_rule import merge_newest
+
+        has_shifted = self._shifts != self.replica.shifts  # earlier models would undo a release
+        self._shifts = self.replica.shifts
+        for neighbour in neighbours:
+            if has_shifted or keeps_from(neighbour):
+                neighbour.history.forget()
+        histories = [each.history for each in neighbours]
+        merge_newest(self._rule, self.replica, self._scheme, histories)
 
     def extra_link_state(self, peer: bytes) -> LinkState:
         """Our end of a link outside the mesh. A caller that changes it writes to the journal."""
@@ -233,6 +266,7 @@ class Mixer:
     def _count(self, neighbour: Neighbour, record: Record) -> None:
         if isinstance(record, Applied):
             neighbour.exchanges += 1
+            neighbour.history.note(record, trio.current_time())
             neighbour.samples = record.theirs.samples
             neighbour.follows = only_follows(record)
             neighbour.rests = only_rests(record)

@@ -8,6 +8,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
+from gossipfl.cluster.agreement import CodecSetup
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.arrays import Vector
 from gossipfl.data.transforms.statistics import Scale
@@ -107,11 +108,18 @@ def _open_mixer(context: Context, training: LocalTraining) -> Mixer:
         replica.shift(carried.parameters - initial)
     overhead = JOB_OVERHEAD if context.task else 0
     limit = partial(context.allowance.payload_bytes, overhead) if context.config.limits else None
-    scheme: Scheme = agreement.make_scheme(limit=limit)
-    is_protected = replica.robust is None and context.job.coordinator is None
+    setup = CodecSetup(context.config.scheme, context.rng.spawn(1)[0])
+    rule = None
+    if context.config.rule and context.job.has_model:
+        from gossipfl.protocol.coordinator.whole_models import merge_of  # few nodes need it
+
+        rule = merge_of(context.config.rule, agreement.parameters)
+    scheme: Scheme = agreement.make_scheme(limit=limit, setup=setup, has_rule=rule is not None)
+    is_seed = context.job.coordinator is not None
+    is_protected = replica.robust is None and rule is None and not is_seed
     health = _make_health(context, training, initial) if is_protected else None
-    central = agreement.make_central(is_seed=context.job.coordinator is not None, limit=limit)
-    mixer = Mixer(context, replica, scheme, central, health)
+    central = agreement.make_central(is_seed=is_seed, limit=limit, setup=setup)
+    mixer = Mixer(context, replica, scheme, central, health, rule)
     # Before any neighbour receives a stored model that training has ruined.
     is_ruined = health is not None and health.is_worse(replica.parameters, initial)
     if saved is not None and is_ruined:

@@ -4,9 +4,12 @@ import math
 from collections.abc import Callable
 from typing import Final
 
+from attrs import frozen
+
+from gossipfl.cluster.agreement import NO_SETUP, CodecSetup
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.errors import ConfigError
-from gossipfl.lab.simulation.baselines.aggregation import PREFIX, Aggregation, named_rule
+from gossipfl.lab.simulation.baselines.aggregation import PREFIX, Aggregation
 from gossipfl.lab.simulation.baselines.alone import ALONE, CENTRAL, Alone
 from gossipfl.lab.simulation.baselines.choco import Choco
 from gossipfl.lab.simulation.baselines.deepsqueeze import DeepSqueeze
@@ -28,8 +31,24 @@ from gossipfl.lab.simulation.checks import number_of
 from gossipfl.lab.simulation.coordinated import Coordinated
 from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.protocol.compression import Codec
+from gossipfl.protocol.coordinator.whole_models import merge_of
 
-Make = Callable[[Manifest, float], Algorithm]
+
+@frozen
+class Compression:
+    """Makes the codecs of a run."""
+
+    manifest: Manifest
+    setup: CodecSetup
+
+    def codec(self) -> Codec:
+        return CachingCodec(self.manifest.make_codec(self.setup))
+
+    def signs(self) -> Codec:
+        return CachingCodec(SignCodec(self.manifest.parameters, self.manifest.ranges))
+
+
+Make = Callable[[Compression, float], Algorithm]
 
 PLAIN: Final[dict[str, Callable[[], Algorithm]]] = {
     "fedavg": FedAvg,
@@ -38,11 +57,11 @@ PLAIN: Final[dict[str, Callable[[], Algorithm]]] = {
 }
 # Name -> (function that makes the algorithm with a number, default number).
 TUNED: Final[dict[str, tuple[Make, float]]] = {
-    "choco": (lambda manifest, step: Choco(_codec(manifest), step), 0.1),
-    "choco-sign": (lambda manifest, step: Choco(_signs(manifest), step), 0.5),
-    "deepsqueeze": (lambda manifest, step: DeepSqueeze(_codec(manifest), step), 0.1),
+    "choco": (lambda made, step: Choco(made.codec(), step), 0.1),
+    "choco-sign": (lambda made, step: Choco(made.signs(), step), 0.5),
+    "deepsqueeze": (lambda made, step: DeepSqueeze(made.codec(), step), 0.1),
     "double-squeeze": (
-        lambda manifest, ratio: DoubleSqueeze(_codec(manifest), manifest.keep_ratio, ratio),
+        lambda made, ratio: DoubleSqueeze(made.codec(), made.manifest.keep_ratio, ratio),
         2,
     ),
     "el-local": (lambda _, fanout: Epidemic(int(fanout), oracle=False), 4),
@@ -51,11 +70,11 @@ TUNED: Final[dict[str, tuple[Make, float]]] = {
     "hegedus-parts": (lambda _, parts: Hegedus(Partitioned(int(parts))), 10),
     "hegedus-tokens": (lambda _, share: TokenAccounts(Subsample(share)), 1),
     "hegedus-tokens-parts": (lambda _, parts: TokenAccounts(Partitioned(int(parts))), 10),
-    "motef": (lambda manifest, step: MoTEF(_codec(manifest), step), 0.1),
+    "motef": (lambda made, step: MoTEF(made.codec(), step), 0.1),
     "ormandi": (lambda _, regularisation: Ormandi(regularisation), 1e-4),
     "quasi-global": (lambda _, momentum: QuasiGlobal(momentum), 0.9),
-    "seed": (Coordinated, 0.5),
-    "sparse-loco": (lambda manifest, kept: SparseLoCo(_codec(manifest), kept), 0.95),
+    "seed": (lambda made, quorum: Coordinated(made.manifest, quorum, made.setup), 0.5),
+    "sparse-loco": (lambda made, kept: SparseLoCo(made.codec(), kept), 0.95),
     "teleportation": (lambda _, active: Teleportation(int(active)), 4),
 }
 SERVER: Final = "fedavg:"
@@ -69,16 +88,16 @@ HELP: Final = (
 )
 
 
-def make_baseline(text: str, manifest: Manifest) -> Algorithm:
+def make_baseline(text: str, manifest: Manifest, setup: CodecSetup = NO_SETUP) -> Algorithm:
     """The algorithm that `text` names: a form of HELP, or "rule:" or "fedavg:" and an aggregation
     rule.
 
     Raises ConfigError.
     """
     if text.startswith(PREFIX):
-        return Aggregation(named_rule(text.removeprefix(PREFIX)))
+        return Aggregation(merge_of(text.removeprefix(PREFIX), manifest.parameters))
     if text.startswith(SERVER):
-        return FedAvg(named_rule(text.removeprefix(SERVER)))
+        return FedAvg(merge_of(text.removeprefix(SERVER), manifest.parameters))
     if text in (ALONE, CENTRAL):
         return Alone()
     if text in PLAIN:
@@ -89,12 +108,4 @@ def make_baseline(text: str, manifest: Manifest) -> Algorithm:
     make, default = TUNED[name]
     if not math.isfinite(value := number_of(number) if colon else default):
         raise ConfigError(f"algorithm {text[:40]!r}: write a number after the colon")
-    return make(manifest, value)
-
-
-def _codec(manifest: Manifest) -> Codec:
-    return CachingCodec(manifest.make_codec())
-
-
-def _signs(manifest: Manifest) -> Codec:
-    return CachingCodec(SignCodec(manifest.parameters, manifest.ranges))
+    return make(Compression(manifest, setup), value)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from gossipfl.cluster.agreement import NO_SETUP, CodecSetup
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.checks import share_of
@@ -75,9 +76,10 @@ class Coordinated:
     quorum: see `Seed`.  merged_messages: updates and replies.
     """
 
-    def __init__(self, manifest: Manifest, quorum: float) -> None:
+    def __init__(self, manifest: Manifest, quorum: float, setup: CodecSetup) -> None:
         share_of("a seed's quorum", quorum)
         self._manifest = manifest
+        self._setup = setup
         self.quorum = quorum
         self.merged_messages = 0
 
@@ -85,7 +87,7 @@ class Coordinated:
         """Attach the seed and its clients, which have joined it already, and begin."""
         nodes = range(len(world.members))
         self._world = world
-        seed = Seed(self._manifest, self.quorum, world)
+        seed = Seed(self._manifest, self.quorum, world, self._setup)
         self._began_s = [0.0 for _ in nodes]
         self._clients = [Client(n, world, seed, partial(self._continue, n)) for n in nodes]
         for node, client in enumerate(self._clients):
@@ -121,7 +123,9 @@ class Seed:
     quorum: the share of the updates that ends a round after its deadline.
     """
 
-    def __init__(self, manifest: Manifest, quorum: float, world: World) -> None:
+    def __init__(
+        self, manifest: Manifest, quorum: float, world: World, setup: CodecSetup = NO_SETUP
+    ) -> None:
         self._world = world
         self._seed = len(world.members)
         self._interval_s = sum(world.intervals_s) / self._seed
@@ -133,8 +137,8 @@ class Seed:
         rng = stream(world.seed, "seed")
         self.coordinator = Coordinator(settings, len(world.initial), rng)
         self.central = Replica(world.initial, samples=1, step_size=0, activity=0)
-        self._scheme = manifest.make_central(is_seed=True)
-        self.client_scheme = manifest.make_central(is_seed=False)
+        self._scheme = manifest.make_central(is_seed=True, setup=setup)
+        self.client_scheme = manifest.make_central(is_seed=False, setup=setup)
         self._scheme.purpose = self.client_scheme.purpose = Purpose.UPDATE
         self._exchanges = [_new_exchange(self._scheme, n, is_seed=True) for n in range(self._seed)]
         self._held: dict[int, Request] = {}

@@ -12,11 +12,12 @@ from cattrs import Converter
 from cattrs.gen import make_dict_unstructure_fn, override
 
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.cluster.agreement import WRITER
+from gossipfl.cluster.agreement import WRITER, CodecSetup
 from gossipfl.cluster.groups import divide
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import ROUNDS_A_STEP, STEPS
 from gossipfl.common.options import Within
+from gossipfl.common.plugins import Given
 from gossipfl.data.readers.edge_file import read_topology
 from gossipfl.data.transforms.statistics import COUNT_MIN
 from gossipfl.errors import DataError, StateError
@@ -24,7 +25,7 @@ from gossipfl.kernels.entry_points.simulation import are_compiled
 from gossipfl.kernels.toolchain.presence import DISABLED, MISSING
 from gossipfl.lab.simulation.algorithms import make_baseline
 from gossipfl.lab.simulation.attacks.base import Attack
-from gossipfl.lab.simulation.baselines.aggregation import PREFIX
+from gossipfl.lab.simulation.baselines.aggregation import PREFIX, AnyRule, make_merge
 from gossipfl.lab.simulation.baselines.alone import ALONE, CENTRAL, Alone
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.checks import checked
@@ -36,6 +37,7 @@ from gossipfl.lab.simulation.gossip import Gossip
 from gossipfl.lab.simulation.grouped import Grouped
 from gossipfl.lab.simulation.interaction import Actors, NoRows, OwnScores
 from gossipfl.lab.simulation.measurement import Candidate, Measurement, Point
+from gossipfl.lab.simulation.naming import name_of
 from gossipfl.lab.simulation.network import Network
 from gossipfl.lab.simulation.population import Population, Rows
 from gossipfl.lab.simulation.rehearsal import begin_rehearsal
@@ -47,6 +49,7 @@ from gossipfl.lab.simulation.views import Views
 from gossipfl.lab.simulation.world import Algorithm, Member, World
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.protocol.gossip.allowance import Limits
+from gossipfl.protocol.gossip.selection import is_random
 from gossipfl.tasks.conflicts import check, refuse
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.trial import Trial
@@ -80,6 +83,8 @@ class Experiment(Scenario):
     manifest: model, training and compression.
     algorithm: "gossip" for the manifest's scheme, the name of a baseline (see algorithms.py), or a
         function that makes an algorithm.
+    codec: the file or class behind a `class:NAME` in the manifest.
+    selection, rule: those of the algorithm "gossip", as real nodes take them.
     attack: what the attackers do, who are selected at random (see attacks/named.py).
     nodes: number of nodes. `partition` defines how they share the rows.
     topology: which nodes exchange models (see topologies/named.py).
@@ -95,6 +100,9 @@ class Experiment(Scenario):
     manifest: Manifest
     nodes: int = field(validator=Within(1))
     algorithm: str | MakeAlgorithm = "gossip"
+    codec: Given | None = None
+    selection: Given | None = None
+    rule: AnyRule | None = None
     attack: str | Attack | None = None
     partition: str = "iid"
     topology: str | Topology = TOPOLOGY
@@ -328,7 +336,7 @@ def needs_arrays(experiments: Iterable[Experiment]) -> bool:
 
 def suits_arrays(experiment: Experiment) -> bool:
     """Whether `simulation/arrays` can run this experiment: gossip of honest neighbours with
-    anchors, on a static graph and links without limits.
+    anchors and random selection, on a static graph and links without limits.
     """
     manifest = experiment.manifest
     conditions = experiment.conditions
@@ -340,6 +348,8 @@ def suits_arrays(experiment: Experiment) -> bool:
     return (
         COMPILED
         and experiment.algorithm == "gossip"
+        and is_random(experiment.selection)
+        and experiment.rule is None
         and (experiment.attack is None and not experiment.attackers)
         and (plain and shared and steady and static and not experiment.renew_s)
         and not (manifest.training.class_weights or manifest.training.is_implicit)
@@ -373,6 +383,7 @@ def _make_grouped(experiment: Experiment, population: Population, hosts: Algorit
         "attack": experiment.attack is not None,
         "limits": experiment.limits,
         "topology": experiment.topology != TOPOLOGY,
+        "selection": not is_random(experiment.selection),
         "other links": experiment.renew_s or experiment.repair_s,
     }
     check({"secure_aggregation", *(name for name, is_given in unsuited.items() if is_given)})
@@ -389,14 +400,20 @@ def _make_grouped(experiment: Experiment, population: Population, hosts: Algorit
 def _make_algorithm(experiment: Experiment) -> Algorithm:
     manifest = experiment.manifest
     resend_s = experiment.resend_s
+    setup = CodecSetup(experiment.codec, stream(experiment.seed, "codec"))
     if experiment.algorithm == "gossip":
-        return Gossip(manifest, resend_s, experiment.limits)
+        rule = None
+        if experiment.rule is not None:
+            check({"peer rule", f"scheme={manifest.scheme}", *manifest.protection.features})
+            rule = make_merge(experiment.rule, manifest.parameters)
+        selection = experiment.selection
+        return Gossip(manifest, resend_s, experiment.limits, setup, selection=selection, rule=rule)
     if manifest.privacy:
         refuse("other algorithm", "privacy")
     if experiment.limits:
         refuse("other algorithm", "limits")
     if isinstance(experiment.algorithm, str):
-        return make_baseline(experiment.algorithm, manifest)
+        return make_baseline(experiment.algorithm, manifest, setup)
     return experiment.algorithm()
 
 
@@ -507,7 +524,7 @@ def _label(part: object) -> object:
     """The name of an object that a program supplied."""
     if part is None or isinstance(part, str):
         return part
-    return getattr(part, "__name__", type(part).__name__)
+    return name_of(part)
 
 
 def _describe(manifest: Manifest) -> dict[str, Any]:
@@ -532,6 +549,9 @@ converter.register_unstructure_hook(
         converter,
         manifest=override(unstruct_hook=_describe),
         algorithm=_NAME_ONLY,
+        codec=_NAME_ONLY,
+        selection=_NAME_ONLY,
+        rule=_NAME_ONLY,
         attack=_NAME_ONLY,
         topology=_NAME_ONLY,
     ),

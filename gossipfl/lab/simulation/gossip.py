@@ -1,9 +1,12 @@
 """Gossip in virtual time, with the exchange code of real nodes."""
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final
 
+from gossipfl.cluster.agreement import NO_SETUP, CodecSetup
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.plugins import Given
 from gossipfl.lab.simulation.caching_codec import CachingCodec
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.lying import LyingScheme
@@ -11,9 +14,12 @@ from gossipfl.lab.simulation.world import World
 from gossipfl.protocol.gossip.allowance import Allowance, Limits
 from gossipfl.protocol.gossip.choice import choose_neighbour
 from gossipfl.protocol.gossip.exchange import Exchange, ExchangeMessage
+from gossipfl.protocol.gossip.history import History
 from gossipfl.protocol.gossip.link import Applied, LinkState
+from gossipfl.protocol.gossip.peer_rule import Merge, merge_newest
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.selection import Peer, Selector
 from gossipfl.protocol.wire.messages import Request
 
 NUMBER_BYTES: Final = 4
@@ -27,7 +33,15 @@ class SimulatedNode:
     """
 
     def __init__(
-        self, number: int, world: World, scheme: Scheme, allowance: Allowance, resend_s: float
+        self,
+        number: int,
+        world: World,
+        scheme: Scheme,
+        allowance: Allowance,
+        resend_s: float,
+        *,
+        selection: Given | None = None,
+        rule: Merge | None = None,
     ) -> None:
         self.member = world.members[number]
         self.applied = self.resynced = 0
@@ -44,6 +58,9 @@ class SimulatedNode:
         self._resend_s = resend_s
         self._mean_s = world.intervals_s[number]
         self._rng = stream(world.seed, "node", number)
+        self._selector = Selector(selection, stream(world.seed, "selection", number))
+        self._rule = rule
+        self._histories: defaultdict[int, History] = defaultdict(History)
         self._exchanges: dict[int, Exchange] = {}
         self._offered_s: dict[int, float] = {}
 
@@ -66,6 +83,7 @@ class SimulatedNode:
         for record in outcome.records:
             if isinstance(record, Applied):
                 self.applied += 1
+                self._histories[sender].note(record, self._engine.now_s)
             else:
                 self.resynced += 1
         if outcome.answer is not None:
@@ -75,7 +93,11 @@ class SimulatedNode:
         self._engine.schedule(self._mean_s * self._rng.standard_exponential(), self._round)
 
     def _round(self) -> None:
-        if self._number not in self._away:
+        if self._number in self._away:
+            self._histories.clear()  # a real node has lost its connections
+        else:
+            if self._rule is not None:
+                self._apply_rule(self._rule)
             self.member.train()
             self._replica.end_round()
             self._exchange(self._views.neighbours(self._number))
@@ -83,9 +105,22 @@ class SimulatedNode:
 
     def _exchange(self, neighbours: Sequence[int]) -> None:
         # Real nodes detect dead links soon, so simulated ones know them at once.
-        other = choose_neighbour(neighbours, self._can_request, self._rng)
-        if other is not None and (self._is_free or self._affords_message()):
-            self._offer(other)
+        drawn = choose_neighbour(neighbours, self._can_request, self._rng)
+        if drawn is not None and (self._is_free or self._affords_message()):
+            ready = filter(self._can_request, neighbours)
+            self._offer(self._selector.choose(drawn, ready, self._describe))
+
+    def _describe(self, other: int) -> Peer:
+        return Peer.of(f"node-{other}", self._histories[other], self._scheme, self._engine.now_s)
+
+    def _apply_rule(self, rule: Merge) -> None:
+        """Forget the models of former neighbours, and merge the others."""
+        current = {*self._views.neighbours(self._number)}
+        for other, history in self._histories.items():
+            is_current = other in current or not history.is_merged
+            if not (is_current and self._world.is_partner(self._number, other)):
+                history.forget()
+        merge_newest(rule, self._replica, self._scheme, self._histories.values())
 
     def _affords_message(self) -> bool:
         self._allowance.note(self._engine.now_s, self._network.sent_bytes[self._number])
@@ -124,13 +159,26 @@ class Gossip:
 
     resend_s: seconds until an unanswered request is repeated.
     limits: limits on the bytes that each node sends.
+    setup, selection, rule: the options --scheme, --selection and --rule of real nodes.
     """
 
-    def __init__(self, manifest: Manifest, resend_s: float, limits: Limits) -> None:
+    def __init__(
+        self,
+        manifest: Manifest,
+        resend_s: float,
+        limits: Limits,
+        setup: CodecSetup = NO_SETUP,
+        *,
+        selection: Given | None = None,
+        rule: Merge | None = None,
+    ) -> None:
         self.nodes: list[SimulatedNode] = []
         self._manifest = manifest
-        self._codec = CachingCodec(manifest.make_codec())
-        self._scheme = manifest.make_scheme(self._codec)
+        self._setup = setup
+        self._selection = selection
+        self._rule = rule
+        self._codec = CachingCodec(manifest.make_codec(setup))
+        self._scheme = manifest.make_scheme(self._codec, setup=setup, has_rule=rule is not None)
         self._resend_s = resend_s
         self._limits = limits
 
@@ -145,8 +193,16 @@ class Gossip:
         allowance = Allowance(self._limits)
         scheme = self._scheme
         if self._limits:  # each node's own byte account limits the length of its messages
-            scheme = self._manifest.make_scheme(self._codec, allowance.payload_bytes)
-        return SimulatedNode(number, world, scheme, allowance, self._resend_s)
+            scheme = self._manifest.make_scheme(self._codec, allowance.payload_bytes, self._setup)
+        return SimulatedNode(
+            number,
+            world,
+            scheme,
+            allowance,
+            self._resend_s,
+            selection=self._selection,
+            rule=self._rule,
+        )
 
     @property
     def merged_messages(self) -> int:

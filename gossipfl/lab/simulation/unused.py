@@ -31,6 +31,7 @@ UNUSED: Final = {
 
 
 def unused_options(algorithm: object) -> frozenset[str]:
-    """algorithm: as in `Experiment`. A program's own algorithm can use any option."""
+    """algorithm: as in `Experiment`. A program's own algorithm can use any other option."""
     name = algorithm.partition(":")[0] if isinstance(algorithm, str) else ""
-    return UNUSED.get(name, frozenset())
+    unused = UNUSED.get(name, frozenset())
+    return unused if name == "gossip" else unused | {"selection"}

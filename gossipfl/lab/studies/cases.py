@@ -12,7 +12,9 @@ import attrs
 import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.class_files import shared_name
 from gossipfl.common.options import flag_of, options_of, shared_values
+from gossipfl.common.plugins import Given
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import device_files, joined_devices, read_devices
 from gossipfl.data.datasets.groups import Groups, read_groups
@@ -24,18 +26,24 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.model_files import read_model_file
+from gossipfl.lab.simulation.baselines.aggregation import Aggregation, AnyRule, make_merge
+from gossipfl.lab.simulation.baselines.fedavg import FedAvg
 from gossipfl.lab.simulation.churn import Churn, OnOff
 from gossipfl.lab.simulation.experiment import Experiment, MakeAlgorithm
 from gossipfl.lab.simulation.faults import notes_on_events
 from gossipfl.lab.simulation.interaction import NoRows, context_of
+from gossipfl.lab.simulation.naming import name_of
 from gossipfl.lab.simulation.population import Rows, split_rows
 from gossipfl.lab.simulation.private import units_of_device
 from gossipfl.lab.simulation.scenario import Scenario
+from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
+from gossipfl.protocol.compression.plugin import check_own_codec
 from gossipfl.protocol.gossip.allowance import Limits
+from gossipfl.protocol.gossip.selection import RANDOM, SELECTIONS
 from gossipfl.tasks.conflicts import features_of, refuse
 from gossipfl.tasks.manifests import continued_manifest, rescaled
 from gossipfl.tasks.options import Interaction
@@ -67,8 +75,20 @@ def variants(
 
 
 @parsing_once()
-def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]:
-    """One simulation.  nodes: None for one node for each group. Raises ConfigError, DataError."""
+def make_run(
+    spec: SimulationSpec, nodes: int | None, codec: Given | None = None
+) -> tuple[Experiment, Rows]:
+    """One simulation. Raises ConfigError and DataError.
+
+    nodes: None for one node for each group.  codec: the class, if the scheme is its `class:NAME`.
+    """
+    if shared_name(spec.cluster.scheme) != spec.cluster.scheme:
+        codec = spec.cluster.scheme
+    check_own_codec(codec)
+    SELECTIONS.load(spec.selection or RANDOM)  # a mistake shows before the rows are read
+    has_peer_rule = _has_peer_rule(spec)
+    if has_peer_rule and spec.cluster.scheme == "anchored":
+        spec = attrs.evolve(spec, cluster=attrs.evolve(spec.cluster, scheme="plain"))
     interaction = next(filter(None, (each.interaction for each in spec.learning.tasks)), None)
     if interaction is None:
         manifest = _manifest(spec)
@@ -90,7 +110,10 @@ def make_run(spec: SimulationSpec, nodes: int | None) -> tuple[Experiment, Rows]
     experiment = Experiment(
         manifest=manifest,
         nodes=nodes,
-        algorithm=_algorithm(spec.baseline, spec.rule),
+        algorithm="gossip" if has_peer_rule else _algorithm(spec.baseline, spec.rule, manifest),
+        codec=codec,
+        selection=spec.selection,
+        rule=spec.rule if has_peer_rule else None,
         attack=spec.attack,
         partition=spec.rows.partition,
         topology=spec.topology,
@@ -252,12 +275,29 @@ def _rows(
     return manifest, attrs.evolve(rows, trial=tried)
 
 
-def _algorithm(baseline: str | MakeAlgorithm | None, rule: str | None) -> str | MakeAlgorithm:
+def _has_peer_rule(spec: SimulationSpec) -> bool:
+    """Whether nodes apply a rule as real ones do, and not in synchronous rounds."""
+    is_like_nodes = spec.cluster.scheme == "plain" or spec.selection is not None
+    return spec.rule is not None and spec.baseline in (None, "gossip") and is_like_nodes
+
+
+def _algorithm(
+    baseline: str | MakeAlgorithm | None, rule: AnyRule | None, manifest: Manifest
+) -> str | MakeAlgorithm:
     if rule is None:
         return baseline or "gossip"
     if baseline not in (None, "fedavg"):
         refuse("baseline", "rule")
-    return f"{baseline or 'rule'}:{rule}"
+    if isinstance(rule, str):
+        return f"{baseline or 'rule'}:{rule}"
+    kind = FedAvg if baseline else Aggregation
+    make_merge(rule, 1)  # a mistake shows before any run
+
+    def make() -> Algorithm:
+        return kind(make_merge(rule, manifest.parameters))
+
+    make.__name__ = name_of(rule)
+    return make
 
 
 def _churn(share_or_trace: float | Path, away_s: float, nodes: int) -> Churn:

@@ -11,7 +11,6 @@ from typing import Final
 import cattrs
 
 import gossipfl
-from gossipfl.common.plugins import PluginError
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.experiment import Experiment, Result, converter
 from gossipfl.lab.studies.case_messages import read_message
@@ -19,6 +18,7 @@ from gossipfl.lab.studies.origin import CHANGED, digest_of, find_commit
 from gossipfl.lab.studies.study import Case
 from gossipfl.protocol.compression.plugin import CODECS
 from gossipfl.protocol.coordinator.plugin import PLUGIN_RULES
+from gossipfl.protocol.gossip.selection import SELECTIONS
 from gossipfl.runtime.outfile import write_whole
 from gossipfl.topologies.named import EDGES
 
@@ -65,13 +65,19 @@ class FinishedRuns:
 
 
 def _plugin_code(experiment: Experiment) -> str:
-    """A hash of the files that define its codec and its rule, if they are plug-ins."""
+    """A hash of the files that define its codec, rule and selection, if they are plug-ins."""
     _, _, rule = str(experiment.algorithm).partition(":")
+    named = (
+        (CODECS, experiment.codec or experiment.manifest.codec),
+        (PLUGIN_RULES, experiment.rule or rule),
+        (SELECTIONS, experiment.selection),
+    )
     hashes = ""
-    for registry, name in ((CODECS, experiment.manifest.codec), (PLUGIN_RULES, rule)):
-        with suppress(PluginError, OSError):
-            file = Path(inspect.getfile(registry.find(name)))
-            hashes += sha256(file.read_bytes()).hexdigest()
+    for registry, name in named:
+        if isinstance(name, str):  # `Case.code` has a program's classes
+            with suppress(ConfigError, OSError):
+                file = Path(inspect.getfile(registry.load(name).kind))
+                hashes += sha256(file.read_bytes()).hexdigest()
     return hashes
 
 

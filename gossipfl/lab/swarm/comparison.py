@@ -21,6 +21,7 @@ from gossipfl.lab.studies.live import run_shown
 from gossipfl.lab.studies.processes import local_engine
 from gossipfl.lab.studies.study import Case, Study
 from gossipfl.lab.swarm.absences import ChurnPlan
+from gossipfl.lab.swarm.own_classes import OwnClasses
 from gossipfl.lab.swarm.parts import Parts
 from gossipfl.lab.swarm.record import Result
 from gossipfl.lab.swarm.work import Work
@@ -38,9 +39,18 @@ class Baselines:
 
     @classmethod
     def of(
-        cls, work: Work, names: str, topology: str, group_size: int | None, plan: ChurnPlan
+        cls,
+        work: Work,
+        names: str,
+        topology: str,
+        group_size: int | None,
+        plan: ChurnPlan,
+        own: OwnClasses,
     ) -> "Baselines":
-        """names: with commas between them. Raises ConfigError if one cannot run."""
+        """Raises ConfigError if one cannot run.
+
+        names: with commas between them.  own: the swarm's classes, which "gossip" also uses.
+        """
         manifest = work.manifest
         if work.parts is None or not isinstance(manifest, Manifest):
             raise ConfigError(
@@ -50,6 +60,9 @@ class Baselines:
         experiment = Experiment(
             manifest=manifest,
             nodes=len(work.sources),
+            codec=own.codec,
+            selection=own.selection,
+            rule=own.rule,
             partition="by-group",
             topology=TOPOLOGY if manifest.has_groups else topology,
             group_size=group_size,

@@ -15,9 +15,10 @@ from gossipfl.common.addresses import (
     parse_option,
     parse_source_address,
 )
+from gossipfl.common.class_files import split_class_file
 from gossipfl.common.options import element_of
 from gossipfl.common.paths import expand
-from gossipfl.config import KEYS, NodeConfig
+from gossipfl.config import CLASS_KEYS, KEYS, NodeConfig
 
 # Options of addresses that name a file, beside those that end with _file.
 FILE_OPTIONS: Final = ("authority", "certificate", "key", "registers")
@@ -34,6 +35,8 @@ def with_absolute_paths(key: str, value: Any, folder: Path = Path()) -> Any:
 
         edges = value.removeprefix(EDGES)
         return EDGES + _absolute(edges, folder) if edges != value else value
+    if key in CLASS_KEYS and (file := split_class_file(value)):
+        return f"{_absolute(file[0], folder)}:{file[1]}"
     is_path = element_of(attrs.fields_dict(NodeConfig)[key].type)[0] is Path
     is_program_path = key == "alarm_command" and os.sep in value
     return _absolute(value, folder) if is_path or is_program_path else value

@@ -25,7 +25,8 @@ def propose_app(
     app = AppSpec(
         run_config=config.run_config, node_config=config.node_config, **config.app_options
     )
-    cluster = ClusterSpec(secure_aggregation=config.secure_aggregation)
+    scheme = config.model_options.get("scheme", "anchored")
+    cluster = ClusterSpec(scheme=scheme, secure_aggregation=config.secure_aggregation)
     try:
         manifest = app.manifest(name, 0, cluster, {*config.task_options, *config.model_options})
     except ConfigError as error:

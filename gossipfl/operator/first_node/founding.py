@@ -23,6 +23,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.errors import ConfigError, OptionError, StateError, TooFewRows
+from gossipfl.jobs.own_classes import check_own_classes
 from gossipfl.node.joining.joining import default_name
 from gossipfl.node.opened_device import check_alarms
 from gossipfl.node.settings import check_data_exists
@@ -261,6 +262,7 @@ def _try_out(
     Returns the tasks with their models, unless these need more rows.
     """
     check_protections(config, home, draft)
+    check_own_classes(config, draft)
     if isinstance(config.data, Addresses):
         for address in config.data:
             open_driver(address)

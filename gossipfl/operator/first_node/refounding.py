@@ -132,6 +132,8 @@ def has_option(agreement: Agreement, name: str, value: Any) -> bool:
         return bool(agreement.options.get(name) == value)
     if name == "privacy":
         return agreement.protection.privacy == parse_privacy(value)
+    if name == "scheme" and value == agreement.codec.partition("/")[2]:
+        return True  # the name of an installed codec, without its package
     return bool(recovered_options(agreement).get(name) == value)
 
 

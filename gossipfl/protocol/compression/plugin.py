@@ -1,4 +1,4 @@
-"""Codecs of other packages, and the checks between them and the engine.
+"""Codecs of plug-ins, and the checks between them and the engine.
 
 Kernels trust a `Delta`, so a plug-in never makes one: it returns a vector, which is checked here.
 A peer's payload that fails is that peer's fault. An own payload that fails is the plug-in's fault,
@@ -12,7 +12,8 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import ArrayLike, NDArray
 
-from gossipfl.common.plugins import PluginError, Registry, describe_failure
+from gossipfl.common.class_files import SHARED_PREFIX, is_shared_name, shared_name
+from gossipfl.common.plugins import Given, Plugin, PluginError, Registry
 from gossipfl.errors import ConfigError, LocalProtocolError, RemoteProtocolError
 from gossipfl.protocol.compression import codec
 from gossipfl.protocol.compression.delta import Delta
@@ -33,7 +34,10 @@ class Codec(ABC):
     """Compresses differences of models. One object serves many links, so it remembers nothing.
 
     size: length of the vectors.  tensors: (start, stop) of each tensor in them.
+    rng: a seeded generator for `encode`, which is set after `__init__`. Each device has another.
     """
+
+    rng: np.random.Generator
 
     def __init__(self, size: int, tensors: tuple[tuple[int, int], ...]) -> None:
         self.size = size
@@ -58,7 +62,7 @@ class Codec(ABC):
 class PluginCodec(codec.Codec):
     """A plug-in behind the engine's interface."""
 
-    name: str
+    source: Plugin[Codec]
     plugin: Codec
     size: int
     keep_ratio: float
@@ -77,11 +81,10 @@ class PluginCodec(codec.Codec):
         try:
             payload = self.plugin.encode(bounded, keep_ratio or self.keep_ratio)
             self._read(payload)
-        except Exception as error:  # another package's code can raise anything
-            raise PluginError(
-                f"the codec {self.name} cannot encode a difference and decode it again: "
-                f"{describe_failure(error)}. Update that package"
-            ) from error
+        except Exception as error:  # a plug-in can raise anything
+            failure = self.source.describe(error)
+            problem = f"cannot encode a difference and decode it again: {failure}"
+            raise self.source.fault(problem) from error
         return payload
 
     def decode(self, payload: bytes) -> Delta:
@@ -89,8 +92,8 @@ class PluginCodec(codec.Codec):
             vector = self._read(payload)
         except Exception as error:  # as above
             raise RemoteProtocolError(
-                f"the codec {self.name} cannot decode a payload: {describe_failure(error)}. "
-                "Check that both devices have the same version of that package"
+                f"{self.source.title} cannot decode a payload: {self.source.describe(error)}. "
+                "Check that both devices have the same version of it"
             ) from error
         indices = np.flatnonzero(vector).astype(np.int32)
         return Delta(indices, vector[indices], self.size)
@@ -101,7 +104,7 @@ class PluginCodec(codec.Codec):
         shortest = len(self.encode(residual, 1 / self.size))
         if shortest > ENTRY_BYTES_MAX + HEADER_BYTES_MAX:
             raise ConfigError(
-                f"the codec {self.name} needs {shortest} bytes for a single entry, so its "
+                f"{self.source.title} needs {shortest} bytes for a single entry, so its "
                 "messages cannot shrink to fit: remove the limits on bytes"
             )
 
@@ -119,8 +122,37 @@ class PluginCodec(codec.Codec):
         return vector
 
 
-def open_codec(name: str, tensors: tuple[tuple[int, int], ...], keep_ratio: float) -> PluginCodec:
-    """The installed codec of this name. Raises PluginError."""
+def check_own_codec(own: Given | None) -> None:
+    """Raises ConfigError if the owner's --scheme is a file or a class that gives no codec."""
+    if own is not None and shared_name(own) != own:
+        CODECS.load(own)
+
+
+def find_codec(name: str, own: Given | None) -> Plugin[Codec]:
+    """The codec that a manifest names. Raises ConfigError.
+
+    own: what the owner of this device has given as --scheme. Only that can be a file.
+    """
+    if not is_shared_name(name):
+        return Plugin(CODECS.find(name), f"the codec {name}")
+    if own is None or own == name or shared_name(own) != name:
+        kind = name.removeprefix(SHARED_PREFIX)
+        raise PluginError(
+            f"this cluster's codec is the class {kind}, and devices send no code: get its file "
+            f"from the cluster's operator, and add --scheme FILE.py:{kind}"
+        )
+    return CODECS.load(own)
+
+
+def open_codec(
+    source: Plugin[Codec],
+    tensors: tuple[tuple[int, int], ...],
+    keep_ratio: float,
+    rng: np.random.Generator,
+) -> PluginCodec:
+    """Raises PluginError."""
     size = tensors[-1][1]
-    plugin = CODECS.find(name)(size, tensors)
-    return PluginCodec(name, plugin, size, keep_ratio)
+    plugin = source.create(size, tensors)
+    if not hasattr(plugin, "rng"):  # a codec can have one of its own
+        plugin.rng = rng
+    return PluginCodec(source, plugin, size, keep_ratio)

@@ -1,4 +1,4 @@
-"""Aggregation rules of other packages."""
+"""Aggregation rules of plug-ins."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
@@ -7,16 +7,22 @@ from typing import Final
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from gossipfl.common.plugins import PluginError, Registry, describe_failure
+from gossipfl.common.plugins import Given, Registry
 
 Floats = NDArray[np.float64]
 Combine = Callable[[NDArray[np.float32], Floats], Floats]
+# Leaves room for the model to which a result is added.
+STEP_MAX: Final = np.finfo(np.float32).max / 2
 
 PLUGIN_RULES: Final["Registry[Rule]"] = Registry("rule", "gossipfl.rules", f"{__name__}:Rule", {})
 
 
 class Rule(ABC):
-    """Combines the updates of a round. Each round has a new object, so a restart loses nothing."""
+    """Combines the updates of a round. Each round has a new object, so a restart loses nothing.
+
+    On a seed, they are those of its clients. Between peers, an update is a model minus the node's
+    own one. The first is then that of the node itself, and has only zeros.
+    """
 
     @abstractmethod
     def combine(self, updates: NDArray[np.float32], weights: Floats) -> ArrayLike:
@@ -26,21 +32,19 @@ class Rule(ABC):
         """
 
 
-def open_rule(name: str) -> Combine:
-    """The `combine` of an installed rule, with a checked result. Both raise PluginError."""
-    kind = PLUGIN_RULES.find(name)
-    what = f"the rule {PLUGIN_RULES.full_name(name)}"
+def open_rule(given: Given) -> Combine:
+    """The `combine` of a plug-in, with a checked result. Both raise PluginError."""
+    plugin = PLUGIN_RULES.load(given)
 
     def combine(updates: NDArray[np.float32], weights: Floats) -> Floats:
         size = updates.shape[1]
+        rule = plugin.create()
         try:
-            step = np.array(kind().combine(updates, weights), np.float64)
-        except Exception as error:  # another package's code can raise anything
-            failure = describe_failure(error)
-            raise PluginError(f"{what} has failed: {failure}. Update that package") from error
-        fits_model = (np.abs(step) <= np.finfo(np.float32).max).all()
-        if step.shape != (size,) or not fits_model:
-            raise PluginError(f"{what} must return {size} finite numbers. Update that package")
+            step = np.array(rule.combine(updates, weights), np.float64)
+        except Exception as error:  # a plug-in can raise anything
+            raise plugin.failure(error) from error
+        if step.shape != (size,) or not (np.abs(step) <= STEP_MAX).all():
+            raise plugin.fault(f"must return {size} finite numbers")
         return step
 
     return combine

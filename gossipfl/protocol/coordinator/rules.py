@@ -12,7 +12,7 @@ from contextlib import suppress
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.plugins import NotInstalled, is_full_name
+from gossipfl.common.plugins import Given, NotInstalled, is_full_name
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.coordinator.names import RULES
@@ -134,7 +134,7 @@ class MultiKrum(Collecting):
 
 
 class Installed(Collecting):
-    """A rule of another package, which gets the weights too; see `plugin.py`."""
+    """The rule of a plug-in, which gets the weights too; see `plugin.py`."""
 
     def __init__(self, size: int, combine: Callable[[NDArray[np.float32], Sum], Sum]) -> None:
         super().__init__(size)
@@ -159,8 +159,13 @@ def _squared_distances(rows: NDArray[np.float32]) -> NDArray[np.float64]:
     return np.array(found)
 
 
-def make_rule(text: str, size: int) -> Rule:
-    """The rule for a setting such as `trimmed:0.2`, and vectors of `size`. Raises ConfigError."""
+def make_rule(text: Given, size: int) -> Rule:
+    """The rule for a setting such as `trimmed:0.2`, and vectors of `size`. Raises ConfigError.
+
+    The setting has to be the owner's, see `Registry.load`.
+    """
+    if not isinstance(text, str):
+        return _installed(text, size)
     match text.split(":"):
         case ["mean"]:
             return Mean(size)
@@ -178,16 +183,18 @@ def make_rule(text: str, size: int) -> Rule:
     return _installed(text, size)
 
 
-def _installed(name: str, size: int) -> Rule:
+def _installed(name: Given, size: int) -> Rule:
     from gossipfl.protocol.coordinator.plugin import PLUGIN_RULES, open_rule
 
     try:
         return Installed(size, open_rule(name))
     except NotInstalled:
-        if is_full_name(name):
+        if is_full_name(str(name)):
             raise
     plugins = ", ".join(PLUGIN_RULES.names()) or "none"
-    raise ConfigError(f"unknown rule {name!r}; write {RULES}. Installed plug-ins: {plugins}")
+    raise ConfigError(
+        f"unknown rule {name!r}; write {RULES}, or FILE.py:Class. Installed plug-ins: {plugins}"
+    )
 
 
 def _count(rule: str, text: str, least: int) -> int:

@@ -33,6 +33,12 @@ class PlainGossip(Scheme):
         """
         return self._codec.decode(payload)
 
+    def delta_norm(self, record: Applied) -> float:
+        """The distance between the two models."""
+        ours = self.read(record.ours.payload).values
+        theirs = self.read(record.theirs.payload).values
+        return float(np.linalg.norm(np.subtract(theirs, ours, dtype=np.float64)))
+
     def mix(self, record: Applied, theirs: Delta, ours_first: bool) -> Mix:
         """The weights follow from the samples."""
         ours = self._codec.decode(record.ours.payload)

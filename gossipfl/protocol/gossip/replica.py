@@ -58,6 +58,7 @@ class Replica:
         a gradient. So h stays a gradient, and a learning-rate schedule needs no rescaling.
     reuse: the last update, which a node that is slower than its neighbours adds again.
     robust: limits the pull of neighbours that are not trusted; None in closed clusters.
+    shifts: number of large displacements since the start, see `shift`.
     needs_checks: whether the effect of an exchange depends on the neighbour or the anchor.
     """
 
@@ -89,6 +90,7 @@ class Replica:
         self.robust = robust
         self._shift: Vector | None = None
         self._shifted = 0
+        self.shifts = 0
         self._idle = 0.0
         self._idle_at = 0
         self._control_kept = np.float32(1)  # by the latest `fade`
@@ -167,6 +169,7 @@ class Replica:
     def shift(self, displacement: Vector) -> None:
         """Add a large displacement, float32[d], when a release is adopted or undone."""
         self.parameters += displacement
+        self.shifts += 1
         self.anchored = self.average = self.parameters.copy()
         self.note_shift(displacement)
 
@@ -193,7 +196,7 @@ class Replica:
         return missing_share > SHIFT_MISSING
 
     def adopt(self, model: Vector) -> None:
-        """A seed has sent its model, float32[d]. The next local training starts from it."""
+        """A seed or a rule has given this model, float32[d]. The next training starts from it."""
         self.has_exchanged = True
         self.anchored[:] = model
         self.reuse.forget()

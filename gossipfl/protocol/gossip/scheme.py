@@ -45,6 +45,10 @@ class Scheme(Protocol):
     def read(self, payload: bytes) -> Delta:
         """Decode a payload. Raises RemoteProtocolError unless it is a delta of this model."""
 
+    def delta_norm(self, record: Applied) -> float:
+        """The Euclidean length of the peer's delta in this exchange."""
+        return self.read(record.theirs.payload).norm()
+
     def mix(self, record: Applied, theirs: Delta, ours_first: bool) -> Mix:
         """The terms of the merge. `theirs` is their decoded payload."""
 

@@ -4,34 +4,31 @@ With the weighted mean as rule, this is D-PSGD. Other rules compare the models t
 round, so they can exclude false ones.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
+from numpy.typing import ArrayLike
 
+from gossipfl.common.plugins import Given
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.baselines.dense import Vector, pack, unpack
 from gossipfl.lab.simulation.baselines.synchronous import Synchronous
 from gossipfl.lab.simulation.lying import claimed_model
-from gossipfl.protocol.compression.delta import Delta
-from gossipfl.protocol.coordinator.rules import make_rule
+from gossipfl.protocol.coordinator.whole_models import merge_of
+from gossipfl.protocol.gossip.peer_rule import Merge
 
-Weights = NDArray[np.float64]
-Rule = Callable[[Vector, NDArray[np.float32], Weights], ArrayLike]
+AnyRule = Given | Merge
 PREFIX: Final = "rule:"
-ROUNDING: Final = 1e-9  # of weights whose sum is 1
 
 
 class Aggregation(Synchronous):
     """Each node sends its model to all neighbours, and applies the rule to the models that arrive.
 
-    rule: called with the node's own model f32[d], the others' f32[n, d] and their weights f64[n] in
-        the topology's mixing matrix, with n at least 1. It returns the new model. The node's own
-        weight is 1 minus the sum of the others.
+    rule: gets at least one other model, and the weights of the topology's mixing matrix.
     """
 
-    def __init__(self, rule: Rule) -> None:
+    def __init__(self, rule: Merge) -> None:
         super().__init__()
         self._rule = rule
 
@@ -55,7 +52,7 @@ class Aggregation(Synchronous):
 
 
 def apply_rule(
-    rule: Rule, own: Vector, payloads: Sequence[bytes], weights: Sequence[float]
+    rule: Merge, own: Vector, payloads: Sequence[bytes], weights: Sequence[float]
 ) -> Vector:
     """The model that a rule returns, or `own` if no model arrived.
 
@@ -70,24 +67,13 @@ def apply_rule(
     return checked_model(found, own.size, rule)
 
 
-def named_rule(name: str) -> Rule:
-    """A rule of seeds, such as "median", for the other models and the own one if that has a weight.
-
-    Raises ConfigError.
-    """
-    make_rule(name, 1)  # checks the name
-
-    def combine(own: Vector, models: NDArray[np.float32], weights: Weights) -> ArrayLike:
-        made = make_rule(name, own.size)
-        places = np.arange(own.size, dtype=np.int32)
-        rest = 1 - float(weights.sum())
-        if rest > ROUNDING:
-            made.add(Delta(places, np.zeros_like(own), own.size), rest, 1.0)
-        for model, weight in zip(models, weights.tolist(), strict=True):
-            made.add(Delta(places, model - own, own.size), weight, 1.0)
-        return own + made.finish()
-
-    return combine
+def make_merge(rule: AnyRule, size: int) -> Merge:
+    """Merges models of this size by a rule, or by a program's function. Both raise ConfigError."""
+    if isinstance(rule, str | type):
+        return merge_of(rule, size)
+    if not callable(rule):
+        raise ConfigError(f"a rule is a name, a class or a function, not {rule!r:.40}")
+    return lambda own, models, weights: checked_model(rule(own, models, weights), size, rule)
 
 
 def checked_model(found: ArrayLike, size: int, function: object) -> Vector:

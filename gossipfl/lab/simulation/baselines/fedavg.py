@@ -13,11 +13,12 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.lab.simulation.baselines.aggregation import Rule, apply_rule
+from gossipfl.lab.simulation.baselines.aggregation import apply_rule
 from gossipfl.lab.simulation.baselines.dense import Vector, pack, seal, unpack
 from gossipfl.lab.simulation.lying import claimed_model
 from gossipfl.lab.simulation.measurement import Vectors
 from gossipfl.lab.simulation.world import World
+from gossipfl.protocol.gossip.peer_rule import Merge
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.wire.messages import Request
 
@@ -29,7 +30,7 @@ class FedAvg:
     rule: see Aggregation. The coordinator's own model has no weight. None: the average.
     """
 
-    def __init__(self, rule: Rule | None = None) -> None:
+    def __init__(self, rule: Merge | None = None) -> None:
         self._rule = rule
         self.merged_messages = self.late_messages = 0
 
