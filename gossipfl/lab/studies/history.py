@@ -18,7 +18,7 @@ class Quantity:
 
     heading: of its column in tables.  title: of its axis in plots.  "" leaves it out there.
     values: one for each evaluation; NaN where it is unknown.  nodes: the same for single nodes.
-    names: of these nodes.
+    names: of these nodes.  most: the largest possible value.
     """
 
     heading: str
@@ -27,6 +27,7 @@ class Quantity:
     write: Callable[[float], str] = "{:.3g}".format
     nodes: Sequence[Values] = ()
     names: Sequence[str] = ()
+    most: float = math.inf
 
 
 @frozen
@@ -43,9 +44,10 @@ Histories = Mapping[str, Sequence[History]]
 
 
 def scores_of(score: Score, means: Values, worst: Values, heading: str = "test") -> list[Quantity]:
+    most = 1.0 if score.is_share else math.inf
     return [
-        Quantity(heading, f"{score.name}, mean node", means, score.write),
-        Quantity("worst node", f"{score.name}, worst node", worst, score.write),
+        Quantity(heading, f"{score.name}, mean node", means, score.write, most=most),
+        Quantity("worst node", f"{score.name}, worst node", worst, score.write, most=most),
     ]
 
 

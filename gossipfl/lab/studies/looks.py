@@ -26,7 +26,7 @@ class Look:
 
     def marked(self, points: int) -> dict[str, Any]:
         """The same with markers. Curves that overlap have them at different points."""
-        step = max(1, points // MARKERS_A_CURVE)
+        step = 1 if points < MARKERS_A_CURVE else max(2, points // MARKERS_A_CURVE)
         return self.line() | _marker(self.number) | {"markevery": (self.number % step, step)}
 
 

@@ -82,12 +82,13 @@ def draw(study: Study) -> Any:
 
 
 def _family(case: Case) -> tuple[str, str]:
-    """The algorithm, or else the first varied option, and the other changes."""
-    changes = [f"{key} {value}" for key, value in case.used.items()]
-    if case.name or not changes:
-        return case.name, ""
-    family = changes.pop([*case.used].index("baseline") if "baseline" in case.used else 0)
-    return family, ", ".join(changes)
+    """Of several varied options, the last one is the variant. The algorithm never is."""
+    if case.name or len(case.changes) < 2:
+        return case.setting, ""
+    *_, last = (key for key in case.changes if key != "baseline")
+    changes = {key: f"{key} {value}" for key, value in case.used.items()}
+    variant = changes.pop(last, "")
+    return ", ".join(changes.values()), variant
 
 
 def draw_histories(
@@ -198,12 +199,10 @@ def _draw_setting(
         for line in [run.values] if len(runs) == BAND_MIN - 1 else run.nodes:
             axes.plot(across, line, **look.line(), linewidth=0.6, alpha=0.3)
     if len(runs) >= BAND_MIN:
-        widths = list(map(_uncertainty, zip(*values, strict=True)))
-        low, high = (
-            [y + sign * width for y, width in zip(means[1], widths, strict=True)]
-            for sign in (-1, 1)
-        )
-        axes.fill_between(means[0], low, high, color=look.colour, alpha=0.2, linewidth=0)
+        widths = np.array([*map(_uncertainty, zip(*values, strict=True))])
+        least = 0 if np.min(values) >= 0 else -math.inf
+        band = np.clip([means[1] - widths, means[1] + widths], least, runs[0].most)
+        axes.fill_between(means[0], *band, color=look.colour, alpha=0.12, linewidth=0)
     axes.plot(*means, **look.marked(len(means[0])), linewidth=1.8, label=setting)
 
 

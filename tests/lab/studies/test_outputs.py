@@ -137,8 +137,8 @@ def test_three_random_seeds_have_a_band(study):
     scores = np.array([[p.average.test.mean for p in run.curve] for run in study.results[:3]])
     widths = 4.30 * scores.std(0, ddof=1) / 3**0.5
     border = axes.collections[0].get_paths()[0].vertices[:, 1]
-    assert border.max() == pytest.approx((scores.mean(0) + widths).max())
-    assert border.min() == pytest.approx((scores.mean(0) - widths).min())
+    assert border.max() == pytest.approx(min(1, (scores.mean(0) + widths).max()))
+    assert border.min() == pytest.approx(max(0, (scores.mean(0) - widths).min()))
 
 
 def test_the_plot_of_a_single_run_has_no_legend(study):
