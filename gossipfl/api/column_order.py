@@ -84,12 +84,19 @@ def _distances(rows: Array, schema: Schema, scale: Scale | None) -> Float64Array
     lanes = zip(schema.rules, schema.places, strict=True)
     numbers = [places[0] for rule, places in lanes if rule.kind == "number"]
     measured = [place for place in numbers if scale.is_measured(place)]
-    for column in measured:
-        readings = sample[np.isfinite(sample[:, column]), column]
-        if readings.size:
-            apart = np.abs(np.median(readings) - offsets - scale.mean) * scale.inverse_deviation
-            distances[column, measured] = apart[measured]
+    medians = _medians(sample[:, measured])[:, None]
+    apart = np.abs(medians - offsets - scale.mean) * scale.inverse_deviation
+    distances[np.ix_(measured, measured)] = apart[:, measured]
     return distances
+
+
+def _medians(rows: Float64Array) -> Float64Array:
+    """Of each column's finite numbers, or NaN. np.nanmedian takes longer than a prediction."""
+    is_finite = np.isfinite(rows)
+    ascending = np.sort(np.where(is_finite, rows, np.nan), axis=0)
+    counts = is_finite.sum(0)
+    middles = np.take_along_axis(ascending, np.array([(counts - 1) // 2, counts // 2]), axis=0)
+    return np.asarray(middles.mean(0))
 
 
 def _misplaced(distances: Float64Array, near: float, far: float) -> tuple[int, int] | None:

@@ -132,9 +132,9 @@ def lone_codes(values: Numbers, offset: float, distances: Numbers) -> Mask:
     found: Mask = distances > FAR_IF_RARE
     if found.any():
         codes = (np.array(CODES) - offset).astype(values.dtype)
-        found &= np.isin(values, codes[: len(RARE)]) | (
-            np.isin(values, codes[len(RARE) :]) & (distances > FAR_IF_COMMON)
-        )
+        far = values[found]
+        is_common = np.isin(far, codes[len(RARE) :]) & (distances[found] > FAR_IF_COMMON)
+        found[found] = np.isin(far, codes[: len(RARE)]) | is_common
     return found
 
 
