@@ -1,7 +1,7 @@
 """Makes the requests of calls from what programs have: rows, lists, columns and data frames."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.data.records.documents.layouts import time_key
@@ -9,7 +9,9 @@ from gossipfl.errors import DataError
 from gossipfl.jobs.calls.client import encode
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX
 from gossipfl.jobs.calls.requests import wants_reasons
-from gossipfl.jobs.calls.values import as_mapping
+from gossipfl.jobs.calls.values import as_json, as_mapping
+
+NO_IDS: Final = "id: a batch needs a list, with one for each request"
 
 
 def make_requests(key: str, content: Any, **fields: Any) -> Any:
@@ -22,7 +24,7 @@ def make_requests(key: str, content: Any, **fields: Any) -> Any:
     for name, value in fields.items():
         values = _as_column(value)
         if values is None and name == "id":
-            raise DataError("id: a batch needs a list, with one for each request")
+            raise DataError(NO_IDS)
         if values is None:
             values = [value] * len(requests)
         if len(values) != len(requests):
@@ -49,6 +51,14 @@ def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
     if _is_table(readings) and not isinstance(value, list):
         raise DataError("value: several rows need a list, with one for each")
     return make_requests("readings", readings, value=value, **fields)
+
+
+def as_ids(given: Any, rows: Any) -> list[Any]:
+    """The ids of one request or of a batch, in the form of JSON.  rows: from `as_rows`."""
+    names = _as_column(given) if isinstance(rows, list) else [given]
+    if names is None:
+        raise DataError(NO_IDS)
+    return [*map(as_json, names)]
 
 
 def split_requests(requests: list[Any]) -> Iterator[str]:

@@ -19,6 +19,7 @@ from gossipfl.runtime.state.home import is_locked
 
 if TYPE_CHECKING:
     from gossipfl.jobs.calls.published import Published
+    from gossipfl.jobs.calls.service import Options
 
 # Seconds for which `ask` pauses at the limit of requests. The next ones then pass without a pause.
 BUSY_S: Final = 0.02
@@ -39,25 +40,29 @@ def call(state: Path, own: OwnNode | None, name: str, document: object) -> Any:
     return replies
 
 
-def ask_here(
-    own: OwnNode, rows: Any, level: Any, explains: Any, when: Any, task: Any, machine: Any
-) -> Any:
-    """`Node.ask` without ids, in this thread. None if it needs `call`.  rows: from `as_rows`."""
+def ask_here(own: OwnNode, rows: Any, options: "Options") -> Any:
+    """`Node.ask` in this thread. None if it needs `call`.  rows: from `as_rows`."""
     calls = own[0].present_calls()
     is_batch = isinstance(rows, list)
     if calls is None or (is_batch and len(rows) > BATCH_MAX):
         return None
     batch = rows if is_batch else [rows]
-    replies = _with_pauses(calls.answer_rows, batch, level, explains, when, task, machine)
-    return replies if is_batch or replies is None else unless_refused(replies[0])
+    replies: Any = calls.answer_rows(batch, options, THREADS_BURST_S)
+    if not isinstance(replies, list):
+        replies = replies and _after_pause(partial(calls.answer_rows, batch, options))
+    if is_batch or replies is None:
+        return replies
+    return unless_refused(replies[0]) if "error" in replies[0] else replies[0]
 
 
 def find_published(own: OwnNode, task: Any, machine: Any) -> "Published | None":
-    """The answerer of the present model, unless the node cannot answer calls with one."""
+    """The answerer of `Node.model`, unless the node cannot answer calls with that model."""
 
     def find() -> "Published | None":
         calls = own[0].present_calls()
-        return None if calls is None else calls.find_published(task, machine, calls.clock())
+        if calls is None or not (task or calls.is_first_usual):
+            return None
+        return calls.find_published(task, machine, calls.clock())
 
     if (published := find()) is not None:
         return published
@@ -73,19 +78,16 @@ def _ask_requests(own: OwnNode, document: Any) -> Any:
 
 def _ask_batch(own: OwnNode, document: Any) -> Any:
     calls = own[0].present_calls()
-    reply = calls and _with_pauses(calls.answer_requests, document)
-    return reply or unless_refused(in_turn(partial(_call_own, own, "predict", document)))
+    reply = None if calls is None else calls.answer_requests(document, THREADS_BURST_S)
+    if calls is not None and is_busy(reply):
+        reply = _after_pause(partial(calls.answer_requests, document))
+    return unless_refused(reply or in_turn(partial(_call_own, own, "predict", document)))
 
 
-def _with_pauses(answer: Callable[..., Any], *request: Any) -> Any:
-    """answer: also takes the seconds of a burst. Raises DataError and StateError."""
-    reply = answer(*request, THREADS_BURST_S)
-    if type(reply) is list:
-        return reply
-    if is_busy(reply):
-        time.sleep(BUSY_S)
-        reply = in_turn(partial(answer, *request, BURST_S))
-    return unless_refused(reply)
+def _after_pause(answer: Callable[[float], Any]) -> Any:
+    """At the limit of requests.  answer: takes the seconds of a burst. Raises StateError."""
+    time.sleep(BUSY_S)
+    return unless_refused(in_turn(partial(answer, BURST_S)))
 
 
 def _send_json(own: OwnNode, name: str, body: str) -> Any:

@@ -476,12 +476,14 @@ class Node:
         """
         batches, calling = _modules_for_calls()
         rows = readings if type(readings) is dict else batches.as_rows(readings)
-        if id is None and (own := self._find_own()) is not None:
-            reply = calling.ask_here(own, rows, range, explain, time, task, machine)
+        names = None if id is None else batches.as_ids(id, rows)
+        if (own := self._find_own()) is not None:
+            reply = calling.ask_here(own, rows, (range, explain, time, names, task, machine))
             if reply is not None:
                 return reply
         options = {"explain": explain, "range": range, "task": task, "machine": machine}
-        document = batches.make_requests("readings", rows, id=id, time=time, **options)
+        given = names if isinstance(rows, list) else id
+        document = batches.make_requests("readings", rows, id=given, time=time, **options)
         return self._call("predict", document)
 
     def learn(

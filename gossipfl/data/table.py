@@ -180,6 +180,14 @@ def number_column(name: str, numbers: NDArray[np.float64]) -> Column:
     return Column(name=name, kind="numbers", values=values, offset=offset)
 
 
+def code_texts(texts: Sequence[str | None]) -> tuple[list[str], NDArray[np.int32]]:
+    """Each text once, and the index of each row's text, or -1 for None."""
+    distinct = [text for text in dict.fromkeys(texts) if text is not None]
+    code_of: dict[str | None, int] = dict(zip(distinct, range(len(distinct)), strict=True))
+    code_of[None] = -1
+    return distinct, np.fromiter(map(code_of.__getitem__, texts), np.int32, len(texts))
+
+
 def count_rows(count: int) -> str:
     """A number of rows, for messages."""
     return "1 row" if count == 1 else f"{count:,} rows"

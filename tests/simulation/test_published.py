@@ -30,8 +30,8 @@ from tests.simulation.test_quick_layer import (
 __all__ = ["cluster", "later"]
 
 
-def ask_calls(calls, task=""):
-    replies = calls.answer_rows([EVENING], 90, False, None, task, "", THREADS_BURST_S)
+def ask_calls(calls, task="", names=None, row=EVENING):
+    replies = calls.answer_rows([row], (90, False, None, names, task, ""), THREADS_BURST_S)
     return replies[0] if isinstance(replies, list) else replies
 
 
@@ -156,7 +156,10 @@ async def test_an_id_that_another_thread_has_asked_gets_its_result_also_after_a_
     autojump_clock, cluster, later, rng
 ):
     def ask_with(calls, name):
-        return calls.answer_requests({"readings": EVENING, "id": name}, THREADS_BURST_S)
+        row = {**EVENING}
+        reply = ask_calls(calls, names=[name], row=row)
+        row.clear()  # a program can use its dict again
+        return reply
 
     async with thermostat(cluster, days(rng, 40)) as hall:
         await call(hall, "predict", {"readings": EVENING, "id": "opens the store"})
@@ -167,8 +170,7 @@ async def test_an_id_that_another_thread_has_asked_gets_its_result_also_after_a_
         assert ask_with(calls, "second")["id"] == "second"
         published = calls.find_published("", "", calls.clock())
         await cluster.stop(hall)
-        answers = published.answerer.answer([{"readings": EVENING, "id": "late"}], calls.clock())
-        assert published.keep_ids(answers, calls.clock()) is None
+        assert not published.offer_ids([{"readings": EVENING, "id": "late"}], calls.clock())
         cluster.start(hall)
         await trio.sleep(60)
         assert (await call(hall, "learn", {"id": "second", "value": 21}))["rows"] == 1

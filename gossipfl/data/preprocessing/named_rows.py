@@ -16,7 +16,7 @@ from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
-from gossipfl.data.table import Column, Table, number_column
+from gossipfl.data.table import Column, Table, code_texts, number_column
 from gossipfl.data.transforms.statistics import Scale
 
 # The key of a row's Unix time. No column has this name.
@@ -98,7 +98,6 @@ def table_of(rows: Sequence[Row], inputs: Mapping[str, ColumnRule]) -> Table:
 def _column(name: str, cells: Sequence[float | str | None], rule: ColumnRule) -> Column:
     if rule.kind != "category" and not any(issubclass(kind, str) for kind in {*map(type, cells)}):
         return number_column(name, np.array(cells, np.float64))
-    texts = [label_text(cell) if isinstance(cell, float) else cell for cell in cells]
-    code_of = {word: code for code, word in enumerate(dict.fromkeys(filter(None, texts)))}
-    codes = np.array([code_of.get(text or "", -1) for text in texts], np.int32)
-    return Column(name=name, kind="words", values=codes, words=tuple(code_of))
+    texts = [label_text(cell) if isinstance(cell, float) else cell or None for cell in cells]
+    words, codes = code_texts(texts)
+    return Column(name=name, kind="words", values=codes, words=tuple(words))

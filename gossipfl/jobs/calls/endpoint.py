@@ -32,7 +32,7 @@ from gossipfl.jobs.calls.lessons import (
 )
 from gossipfl.jobs.calls.limits import UNAVAILABLE, Document, Refusal
 from gossipfl.jobs.calls.provisional import Provisional
-from gossipfl.jobs.calls.published import Answered, Published
+from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import (
     Question,
@@ -80,38 +80,29 @@ class Endpoint:
             published = self._stage.publish()
         if published is not None:
             reader = published.answerer.reader
-            published.keep_ids = partial(self._offer_ids, reader, self._find_jump())
+            environment = self._context.environment
+            jump = environment.start.find_jump(environment.wall_clock())
+            published.offer_ids = partial(self._offer_ids, reader, jump)
         return published
 
-    def _find_jump(self) -> tuple[int, int]:
-        environment = self._context.environment
-        return environment.start.find_jump(environment.wall_clock())
-
     def _offer_ids(
-        self, reader: Reader, jump: tuple[int, int], answers: Answered, now_s: float
-    ) -> list[Document] | None:
-        """See `Published.keep_ids`. Any thread can call this."""
-        replies, named = self._find_named(answers, reader, jump, now_s)
-        if named and self._ids is not None and not self._ids.offer(named):
-            return None
-        return replies
+        self, reader: Reader, jump: tuple[int, int], requests: list[Document], now_s: float
+    ) -> bool:
+        """See `Published.offer_ids`. Any thread can call this."""
+        if self._ids is None:
+            return True
+        read = partial(self._read_offered, reader, jump, now_s)
+        return self._ids.offer(requests, read, len(reader.inputs))
 
-    def _find_named(
-        self, answers: Answered, reader: Reader, jump: tuple[int, int], now_s: float
-    ) -> tuple[list[Document], list[tuple[Document, Asked]]]:
-        """All replies, and those with an id beside what has to be kept of their questions."""
-        replies = []
-        named = []
-        for reply, question in answers:
-            replies.append(reply)
-            if question is None or question.id is None:
-                continue
-            try:
-                inputs = reader.check(question, now_s)
-                named.append((reply, self._to_keep(question, inputs, reader.spelling, now_s, jump)))
-            except Refusal as refusal:
-                replies[-1] = refusal.reply(reply)
-        return replies, named
+    def _read_offered(
+        self, reader: Reader, jump: tuple[int, int], now_s: float, request: Document
+    ) -> Asked:
+        question = read_question(request, reader.zone)
+        inputs = reader.check(question, now_s)
+        try:
+            return self._to_keep(question, inputs, reader.spelling, now_s, jump)
+        except Refusal:  # it has been answered, so the model's own inputs are valid
+            return Asked(inputs, now_s, reader.spelling, question.time_s)
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
@@ -128,10 +119,19 @@ class Endpoint:
         else:
             answers = await self._context.run_blocking(answerer.answer, requests, now_s)
         stage.note_question(now_s)
-        for reply, question in answers if warnings else ():
-            if question is not None:
+        reader = answerer.reader
+        replies = []
+        named = []
+        for reply, question in answers:
+            replies.append(reply)
+            if question is not None and warnings:
                 reply["warnings"] = warnings
-        replies, named = self._find_named(answers, answerer.reader, self._find_jump(), now_s)
+            if question is not None and question.id is not None:
+                try:
+                    inputs = reader.check(question, now_s)
+                    named.append((reply, self._to_keep(question, inputs, reader.spelling, now_s)))
+                except Refusal as refusal:
+                    replies[-1] = refusal.reply(reply)
         if named and self._ids is not None:
             await self._ids.add(named)
         return replies
@@ -176,7 +176,7 @@ class Endpoint:
         now_s: float,
         jump: tuple[int, int] | None = None,
     ) -> Asked:
-        """jump: see `NodeStart.find_jump`. Other threads than the node's have to give it."""
+        """jump: see `NodeStart.find_jump`. Default: the present one."""
         stage = self._stage
         rows = stage.rows_to_store(question, inputs)
         time_s, _ = find_time(question, stage.given.zone)

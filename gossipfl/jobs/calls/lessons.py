@@ -106,7 +106,7 @@ def all_readings(
         raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
     time_s, clock = find_time(question, given.zone)
     names = _choose_names((*readings,), (*targets, *given.left_out))
-    row: Row = {key: _reading(readings[key]) for key in names if key != clock}
+    row = _take_readings(readings, names, clock)
     if question.parts:
         row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
@@ -130,7 +130,7 @@ def mark_question(
     if written_s is None and clock is not None:
         written_s = read_written_time(readings, clock)
     names = _choose_names((*readings,), (*targets,))
-    row = {key: _reading(readings[key]) for key in names if key != clock}
+    row = _take_readings(readings, names, clock)
     return mark_given(row, written_s, jump)
 
 
@@ -200,9 +200,17 @@ def find_time(question: Question, zone: tzinfo | None) -> tuple[float | None, st
     return question.time_s, None
 
 
+def _take_readings(readings: Document, names: Sequence[str], clock: str | None) -> Row:
+    row = {}
+    for key in names:
+        value = readings[key]
+        is_number = type(value) is float and abs(value) <= NUMBER_MAX
+        row[key] = value if is_number else _reading(value)
+    row.pop(clock or "", None)
+    return row
+
+
 def _reading(value: object) -> Cell:
-    if type(value) is float:
-        return value if -NUMBER_MAX <= value <= NUMBER_MAX else None
     if isinstance(value, str):
         return value if len(value) <= TEXT_MAX and value.isprintable() else None
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:

@@ -7,15 +7,12 @@ from attrs import define
 
 from gossipfl.jobs.calls.answerer import Answerer
 from gossipfl.jobs.calls.limits import Document
-from gossipfl.jobs.calls.requests import Question
 from gossipfl.sources.taught import Taught
 
 # Seconds after which the node looks again for what no stamp shows, such as a fading correction.
 FRESH_S: Final = 1.0
 # For this time, a caller can look itself. That takes a tenth of a trip to the node's thread.
 LASTS_S: Final = 30.0
-# Replies with their questions, or with None if they are refusals.
-Answered = list[tuple[Document, Question | None]]
 
 
 @define(eq=False, kw_only=True)
@@ -24,8 +21,8 @@ class Published:
 
     stamp, since_s: the result of `read_stamp`, and the Unix time, when it was published.
     has_lasted: whether all that no stamp shows is as it was.  checked_s: when that last held.
-    keep_ids: lets the questions with an id wait for their results, at this Unix time. It returns
-        the replies, or None if only the node's thread can do that.
+    offer_ids: lets answered requests of this Unix time wait for their results. It returns False if
+        only the node's thread can do that.
     """
 
     answerer: Answerer
@@ -36,7 +33,7 @@ class Published:
     since_s: float
     has_lasted: Callable[[], bool]
     checked_s: float
-    keep_ids: Callable[[Answered, float], list[Document] | None] = lambda *_: None
+    offer_ids: Callable[[list[Document], float], bool] = lambda *_: False
 
     def is_present(self, now_s: float) -> bool:
         if not 0 <= now_s - self.checked_s < FRESH_S:

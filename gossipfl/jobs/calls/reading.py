@@ -127,8 +127,14 @@ class Reader:
     def _read_row(self, row: Any) -> tuple[Document, Plan, list[Any]]:
         """The flat row, its plan, and a number or None for each column. Raises Refusal."""
         plan = self._plans.known.get(tuple(row)) if type(row) is dict else None
-        if plan is None or not SCALARS.issuperset(kinds := {*map(type, row.values())}):
-            row, plan = self._open(as_json(row))
+        kinds: set[type] = {*map(type, row.values())} if plan else {object}
+        if not kinds <= SCALARS:
+            row = as_json(row)
+            kinds = {*map(type, row.values())} if plan else kinds
+        if plan is None or not kinds <= SCALARS:
+            question = read_readings(row)
+            row = question.rows[-1]
+            plan = self._plan_for(question)
             kinds = {str}
         elif len(row) > self._names_max:
             raise _refuse_names()
@@ -139,10 +145,6 @@ class Reader:
             pairs = zip(cells, plan.spelling.lanes, strict=True)
             cells = [read_cell(cell, lane) if type(cell) is str else cell for cell, lane in pairs]
         return row, plan, cells
-
-    def _open(self, readings: Any) -> tuple[Document, Plan]:
-        question = read_readings(readings)
-        return question.rows[-1], self._plan_for(question)
 
     def _convert(
         self,

@@ -13,7 +13,15 @@ from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.calls.endpoint import Endpoint
-from gossipfl.jobs.calls.limits import BURST_S, PUBLISH, QUEUED_MAX, RATE_MAX, Document, Refusal
+from gossipfl.jobs.calls.limits import (
+    BURST_S,
+    PUBLISH,
+    QUEUED_MAX,
+    RATE_MAX,
+    Document,
+    Refusal,
+    is_id,
+)
 from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.requests import (
     decode,
@@ -36,6 +44,8 @@ PAUSE_MIN_S: Final = 0.05
 # The spellings of tasks and machines for which an answerer is published.
 ADDRESSES_MAX: Final = 256
 Address = tuple[str, str]  # task and machine, as given
+# Of `Node.ask`, unchecked: range, explain, time, a list of ids or None, task and machine.
+Options = tuple[Any, Any, Any, list[Any] | None, Any, Any]
 Reply = Document | list[Document]
 _BUSY: Final = HTTPStatus.TOO_MANY_REQUESTS
 
@@ -78,11 +88,15 @@ class Load:
 
 
 class Calls:
-    """find_machine: returns the name of the machine that a caller means, or raises ConfigError."""
+    """find_machine: returns the name of the machine that a caller means, or raises ConfigError.
+
+    is_first_usual: whether a call without a task goes to the first one.
+    """
 
     def __init__(self, jobs: Sequence[RunningJob], find_machine: Callable[[str], str]) -> None:
         self._jobs = jobs
         self._usual = next((job for job in jobs if job.answering.own is not None), jobs[0])
+        self.is_first_usual = self._usual is jobs[0]
         self._find_machine = find_machine
         self._endpoints: dict[tuple[RunningJob, str], Endpoint] = {}
         self._load = Load()
@@ -104,63 +118,65 @@ class Calls:
         self._asked.add(address)
         return published
 
-    def answer_rows(
-        self,
-        rows: list[Any],
-        level: Any,
-        explains: Any,
-        when: Any,
-        task: Any,
-        machine: Any,
-        burst_s: float,
-    ) -> Reply | None:
+    def answer_rows(self, rows: list[Any], options: Options, burst_s: float) -> Reply | None:
         """The replies of a published answerer to a program's readings, in any thread.
 
-        when: the "time" of all rows, or None.
         A single reply is a refusal for the load. None if they need `call`. Raises DataError.
         """
+        level, explains, when, names, task, machine = options
         now_s = self.clock()
         published = self.find_published(task, machine, now_s)
         if published is None or not is_level(level) or type(explains) is not bool:
             return None
         answerer = published.answerer
         times_s: Sequence[float] = ()
+        stated = {}
         if when is not None:
             try:
-                time_s = read_time({"time": as_json(when)}, "time", answerer.reader.zone)
+                stated["time"] = as_json(when)
+                times_s = [read_time(stated, "time", answerer.reader.zone)] * len(rows)
             except DataError:  # each row has its own, or gets a refusal
                 return None
-            times_s = [time_s] * len(rows)
+        if names is not None and not (len(names) == len(rows) and all(map(is_id, names))):
+            return None
         try:
             self._load.admit(len(rows), burst_s)
         except Refusal as refusal:
             return refusal.reply()
         replies = answerer.answer_rows(rows, level, explains, now_s, times_s)
+        if names is None:
+            return published.complete(replies, now_s)
+        requests = []
+        for place, name in enumerate(names):
+            replies[place] = {"id": name, **replies[place]}
+            if "error" not in replies[place]:
+                requests.append({"readings": as_json(rows[place]), "id": name, **stated})
+        if requests and not published.offer_ids(requests, now_s):
+            self._load.admit(-len(rows), math.inf)  # `call` counts them
+            return None
+        if not self._was_asked.is_set():
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(self._note_call, idempotent=True)
         return published.complete(replies, now_s)
 
     def answer_requests(self, document: Any, burst_s: float) -> Reply | None:
-        """The same for the document of a "predict" that has one task and one machine."""
+        """The same for the document of a "predict" without ids, for one task and one machine."""
         requests = document if isinstance(document, list) else [document]
         try:
             addresses = {*map(read_address, requests)}
         except Refusal:
             return None
+        if len(addresses) != 1 or any("id" in request for request in requests):
+            return None
         now_s = self.clock()
-        published = self.find_published(*addresses.pop(), now_s) if len(addresses) == 1 else None
-        if published is None:
+        if (published := self.find_published(*addresses.pop(), now_s)) is None:
             return None
         try:
             self._load.admit(len(requests), burst_s)
         except Refusal as refusal:
-            return refusal.reply(document)
-        replies = published.keep_ids(published.answerer.answer(requests, now_s), now_s)
-        if replies is None:
-            self._load.admit(-len(requests), math.inf)  # `call` counts them
-            return None
-        if not self._was_asked.is_set() and any("id" in reply for reply in replies):
-            with suppress(trio.RunFinishedError):
-                self._token.run_sync_soon(self._note_call, idempotent=True)
-        published.complete(replies, now_s)
+            return refusal.reply()
+        answers = published.answerer.answer(requests, now_s)
+        replies = published.complete([reply for reply, _ in answers], now_s)
         return replies if isinstance(document, list) else replies[0]
 
     async def call(self, name: str, body: object) -> Reply:
@@ -174,9 +190,8 @@ class Calls:
             if name == PUBLISH:
                 self._publish_asked(document)
                 return {}
-            is_short = name == "predict" and not (
-                isinstance(document, list) or wants_reasons(document)
-            )
+            is_long = isinstance(document, list) or wants_reasons(document)
+            is_short = name == "predict" and not is_long
             if is_short and (reply := self.answer_requests(document, BURST_S)):
                 return reply
             requests = split_batch(document)

@@ -1,7 +1,7 @@
 """Connects the `WaitingIds` of one machine with its store of lessons."""
 
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, Final
@@ -11,11 +11,13 @@ import trio
 
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
-from gossipfl.jobs.calls.limits import BATCH_MAX, Document, Refusal, is_id
+from gossipfl.jobs.calls.limits import Document, Refusal, is_id
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.lessons.results.store import ResultStore
 
+# The inputs of the requests that other threads can leave for the node's, which then reads them all.
+OFFERED_MAX: Final = 4000
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "
     "the readings that are asked with it from now on"
@@ -31,23 +33,30 @@ class StoredIds:
         self._store = store
         self._waiting: WaitingIds | None = None
         self._turn = trio.Lock()
-        self._offered: list[tuple[str, Asked]] = []
+        self._offered: list[tuple[list[Document], Callable[[Document], Asked]]] = []
+        self._offered_inputs = 0
         self._offering = threading.Lock()
         self._takes_offers = True
 
-    def offer(self, questions: Sequence[tuple[Document, Asked]]) -> bool:
+    def offer(
+        self, requests: list[Document], read: Callable[[Document], Asked], inputs: int
+    ) -> bool:
         """Like `add`, in any thread. Returns False, with no effect, if they need `add`.
 
         That is so for an id that gets a new meaning, which has to be on the disk before the reply.
+        read: is called later, in the node's thread.  inputs: the number that each request has.
         """
         waiting = self._waiting
-        named = [(str(reply["id"]), asked) for reply, asked in questions]
-        if waiting is None or not all(waiting.is_new(name) for name, _ in named):
+        if waiting is None:
             return False
-        with self._offering:
-            if not self._takes_offers or len(self._offered) >= BATCH_MAX:
+        for request in requests:
+            if not waiting.is_new(str(request["id"])):
                 return False
-            self._offered += named
+        with self._offering:
+            if not self._takes_offers or self._offered_inputs >= OFFERED_MAX:
+                return False
+            self._offered.append((requests, read))
+            self._offered_inputs += inputs * len(requests)
         return True
 
     def refuse_offers(self) -> None:
@@ -59,8 +68,11 @@ class StoredIds:
         with self._offering:
             offered = self._offered
             self._offered = []
-        for name, asked in offered:
-            waiting.add(name, asked, {})
+            self._offered_inputs = 0
+        for requests, read in offered:
+            for request in requests:
+                with suppress(Refusal):  # its result is then refused, and names the id
+                    waiting.add(str(request["id"]), read(request), {})
 
     async def open(self) -> WaitingIds:
         if self._waiting is None:

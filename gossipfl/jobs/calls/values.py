@@ -2,7 +2,7 @@
 
 import dataclasses
 import json
-from datetime import date, timedelta
+from datetime import date, datetime, timedelta
 from datetime import time as time_of_day
 from decimal import Decimal
 from enum import Enum
@@ -14,14 +14,18 @@ import numpy as np
 from gossipfl.errors import DataError
 
 SCALARS: Final = frozenset({float, int, bool, str, type(None)})
+_UNCHECKED: Final = SCALARS - {int}
+# Python refuses to write a longer whole number as a text.
+_BITS_MAX: Final = 14_000
 _TEXTS: Final = frozenset({str})
 # pandas' missing values. Importing pandas would be slow.
 _MISSING: Final = "NAType", "NaTType"
+_MOMENTS: Final = frozenset({date, datetime})
 _TIMES: Final = date, time_of_day, timedelta, np.datetime64, np.timedelta64
 
 
 def as_json(document: object) -> Any:
-    """Dicts with texts as keys, lists and `SCALARS`. It can share parts with the document.
+    """Dicts with texts as keys, lists and `SCALARS`. It is a copy.
 
     Raises DataError.
     """
@@ -36,20 +40,26 @@ def without_form(error: Exception) -> DataError:
 
 
 def _as_json(value: Any) -> Any:
-    if type(value) in SCALARS:
+    if type(value) in _UNCHECKED:
         return value
+    if type(value) is int:
+        if value.bit_length() > _BITS_MAX:
+            raise ValueError("a whole number is too long")
+        return value
+    if type(value) in _MOMENTS:
+        return value.isoformat()
     if isinstance(value, dict):
         if not _TEXTS.issuperset(map(type, value)):
             value = {_as_key(key): part for key, part in value.items()}
-        if type(value) is dict and SCALARS.issuperset(map(type, value.values())):
-            return value
-        return {key: x if type(x) in SCALARS else _as_json(x) for key, x in value.items()}
+        if _UNCHECKED.issuperset(map(type, value.values())):
+            return {**value}
+        return {key: x if type(x) in _UNCHECKED else _as_json(x) for key, x in value.items()}
     if isinstance(value, (list, tuple)):
         return [*map(_as_json, value)]
     if isinstance(value, str):
         return str.__str__(value)  # `str` would give the name of an enum's member
     if isinstance(value, (float, int)):
-        return float(value) if isinstance(value, float) else int(value)
+        return float(value) if isinstance(value, float) else _as_json(int(value))
     return _as_json(simplify(value))
 
 

@@ -357,7 +357,7 @@ def test_objects_get_the_form_that_their_json_has():
         HTTPMethod.PUT: {2.5: date.min, True: np.datetime64("NaT")},
     }
     assert repr(as_json(document)) == repr(json.loads(encode(document)))
-    for wrong in object(), {(1, 2): 3}:
+    for wrong in object(), {(1, 2): 3}, {"t": 10**5000}:
         with pytest.raises(DataError, match="no form in JSON"):
             as_json(wrong)
 

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.readers.shown import clock_text, number_text
+from gossipfl.data.table import code_texts
 
 Places = NDArray[np.signedinteger[Any]]
 # The seconds since 1970 at which the years 1 and 10000 begin.
@@ -169,10 +170,7 @@ def _of_numbers(values: Sequence[Any], kinds: set[type]) -> Numbers:
 
 
 def _of_texts(values: Sequence[str | None]) -> Texts:
-    distinct = [text for text in dict.fromkeys(values) if text is not None]
-    code_of: dict[str | None, int] = dict(zip(distinct, range(len(distinct)), strict=True))
-    code_of[None] = -1
-    return Texts(distinct, np.fromiter(map(code_of.__getitem__, values), np.int32, len(values)))
+    return Texts(*code_texts(values))
 
 
 def _of_times(values: Sequence[Any]) -> Times | None:
