@@ -1,6 +1,8 @@
 """Cells of workbooks mean what their program shows, and what it writes to CSV files."""
 
 import datetime as dt
+import re
+import zipfile
 
 import openpyxl
 import pytest
@@ -8,6 +10,7 @@ import pytest
 from gossipfl.data.readers import workbook
 from gossipfl.data.readers.shown import formatted
 from gossipfl.data.schema_inference.opening import survey_file
+from gossipfl.errors import DataError
 from gossipfl.tasks.reading import propose_schema
 from tests.data.sheets import document_table, write_document
 
@@ -125,3 +128,53 @@ def test_the_longest_visible_sheet_of_an_open_document_is_read(tmp_path):
 
 def test_the_format_for_texts_is_no_unit():
     assert formatted(1.46, "@") == "1.46"
+
+
+def write_rows(path, rows):
+    """A workbook with this XML for the rows of its sheet."""
+    book = openpyxl.Workbook()
+    book.active.append([1])
+    book.save(path)
+    with zipfile.ZipFile(path) as archive:
+        members = {name: archive.read(name).decode() for name in archive.namelist()}
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, text in members.items():
+            archive.writestr(name, re.sub("<row .*</row>", rows, text))
+    return path
+
+
+def test_cells_of_other_programs_have_their_places_and_types(tmp_path):
+    rows = (
+        '<row><c t="inlineStr"><is><r><t>fl</t></r><r><t>ow</t></r><rPh><t>x</t></rPh></is></c>'
+        '<c t="str"><f>A1</f><v>id</v></c><c t="inlineStr"><is><t>time</t></is></c></row>'
+        '<row r="3"><c r="C3" t="d"><v>2026-03-01T07:30:00</v></c><c r="A3"><v>1E-3</v></c></row>'
+        '<row><c s="0"/><c><v>12345678901234567890</v></c></row>'
+    )
+    assert text_of(write_rows(tmp_path / "d.xlsx", rows), tmp_path) == [
+        "flow,id,time",
+        ",,",
+        "0.001,,2026-03-01 07:30:00",
+        ",12345678901234567890,",
+    ]
+
+
+def test_a_long_sheet_needs_no_object_for_each_cell(tmp_path, monkeypatch):
+    rows = "".join(f"<row><c><v>{n}</v></c><c><v>{n}.5</v></c></row>" for n in range(5000))
+    monkeypatch.delattr("openpyxl.worksheet._reader.WorkSheetParser.parse_cell")
+    lines = text_of(write_rows(tmp_path / "d.xlsx", rows), tmp_path)
+    assert lines == [f"{n},{n}.5" for n in range(5000)]
+
+
+@pytest.mark.parametrize(
+    ("rows", "reason"),
+    [
+        ('<row r="1000000000000"><c><v>1</v></c></row>', "keep fewer rows"),
+        ("<row><c><v>1</v></row>", "damaged"),
+        ('<row><c r="12"><v>1</v></c></row>', "damaged"),
+        ('<row><c t="s"><v>7</v></c></row>', "damaged"),
+        ('<row><c s="99"><v>7</v></c></row>', "damaged"),
+    ],
+)
+def test_impossible_rows_are_refused(tmp_path, rows, reason):
+    with pytest.raises(DataError, match=reason):
+        text_of(write_rows(tmp_path / "d.xlsx", rows), tmp_path)
