@@ -15,6 +15,7 @@ from gossipfl.cli.options.sensors import MACHINE, SECONDS
 from gossipfl.cli.options.shared import file_or_addresses, given_options, path_option
 from gossipfl.cli.support.sections import USUAL, SectionedCommand
 from gossipfl.common.addresses import Addresses
+from gossipfl.common.systems.memory import keep_free_blocks
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import SELECTORS, ModelSpec
@@ -95,6 +96,7 @@ def command(
     elif given_options() & of_sensors:
         raise ConfigError("--for and --machine are for addresses such as mqtt://HOST, not files")
     else:
+        keep_free_blocks()
         _show_file(Path(source), like, spec, as_json=as_json)
 
 

@@ -88,9 +88,15 @@ class Column:
         """The column without unused words, and without the remarks about its cells."""
         if self.kind != "words":
             return attrs.evolve(self, odd=0, example="")
-        used, places = np.unique(np.append(self.values, -1), return_inverse=True)
-        words = tuple(self.words[code] for code in used[1:])
-        return attrs.evolve(self, values=(places[:-1] - 1).astype(np.int32), words=words)
+        used = self.used_codes()
+        codes = np.full(len(self.words) + 1, -1, np.int32)
+        codes[used] = np.arange(len(used))
+        words = tuple(self.words[code] for code in used.tolist())
+        return attrs.evolve(self, values=codes.take(self.values), words=words)
+
+    def used_codes(self) -> NDArray[np.intp]:
+        """The indices of the words that occur in rows, in ascending order."""
+        return np.flatnonzero(np.bincount(self.values + 1)[1:])
 
     def numbers(self) -> NDArray[np.float64]:
         """f64[n] including the offset, with NaN for missing readings and for other words."""

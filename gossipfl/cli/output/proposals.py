@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import attrs
 import click
@@ -24,11 +24,13 @@ from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.resampling.inference import infer_kinds
 from gossipfl.data.schema import Schema
-from gossipfl.data.schema_inference.pictures import PicturesProposal
 from gossipfl.data.schema_inference.proposal import Proposal
-from gossipfl.data.schema_inference.recordings import RecordingsProposal
 from gossipfl.data.table import Column, Table
 from gossipfl.tasks.registry import reporter_of
+
+if TYPE_CHECKING:
+    from gossipfl.data.schema_inference.pictures import PicturesProposal
+    from gossipfl.data.schema_inference.recordings import RecordingsProposal
 
 SHOWN_ROWS: Final = 3
 SHOWN_COLUMNS: Final = 300
@@ -60,7 +62,7 @@ def plain(proposal: Proposal) -> dict[str, Any]:
     return found | {"notes": [*found["notes"], *proposal.notes, *proposal.hints]}
 
 
-def print_proposal(proposal: Proposal | RecordingsProposal | PicturesProposal) -> None:
+def print_proposal(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
     """Print the columns, the target, the number of examples, and the options that change them."""
     if not isinstance(proposal, Proposal):
         click.echo("\n".join([*proposal.notes, *(f"note: {each}" for each in proposal.hints)]))

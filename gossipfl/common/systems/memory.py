@@ -21,6 +21,7 @@ LIMITS: Final = (
     ("memory/memory.limit_in_bytes", "memory/memory.usage_in_bytes"),
 )
 # Parameters of mallopt(3), and the lengths in bytes from which blocks are mapped.
+_TRIM_THRESHOLD: Final = -1
 _TOP_PAD: Final = -2
 _MMAP_THRESHOLD: Final = -3
 _ARENA_MAX: Final = -8
@@ -28,6 +29,7 @@ LARGE_BLOCK: Final = 1_000_000
 MEDIUM_BLOCK: Final = 65_536
 # Bytes that stay free at the end of the heap. Without them, each temporary array is mapped anew.
 SPARE: Final = 2_000_000
+KEPT_BLOCK: Final = 16_000_000
 _SET_THP_DISABLE: Final = 41  # of prctl(2)
 
 
@@ -39,6 +41,16 @@ def return_large_blocks() -> None:
     much memory again. Smaller models are faster without this. Other C libraries are not changed.
     """
     _call("mallopt", _MMAP_THRESHOLD, LARGE_BLOCK)
+
+
+def keep_free_blocks() -> None:
+    """Let this process use freed blocks of up to KEPT_BLOCK bytes again, for a short command.
+
+    The temporary arrays of a long table would otherwise be mapped anew at each step, which takes a
+    sixth of the time.
+    """
+    _call("mallopt", _MMAP_THRESHOLD, KEPT_BLOCK)
+    _call("mallopt", _TRIM_THRESHOLD, 2 * KEPT_BLOCK)
 
 
 def share_free_blocks() -> None:

@@ -10,7 +10,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import FLOAT32_MAX, Decimal
-from gossipfl.data.cells.text_array import ZERO, TextArray, are_digits, byte_set
+from gossipfl.data.cells.text_array import ZERO, Bytes, TextArray, are_digits, byte_set
 
 # float64 holds whole numbers of this many digits exactly. One division by a power of ten then
 # gives the correctly rounded number (Clinger, 1990).
@@ -49,7 +49,7 @@ def _convert(cells: TextArray, decimal: Decimal) -> tuple[Float64Array, Mask]:
     return values, is_odd
 
 
-def _short_numbers(cells: TextArray, lengths: np.ndarray, decimal: Decimal) -> Float64Array:
+def _short_numbers(cells: TextArray, lengths: Bytes, decimal: Decimal) -> Float64Array:
     """Numbers without an exponent and with few digits, or NaN."""
     whole = np.zeros(len(cells))  # all digits, without the mark
     digits = np.zeros(len(cells), np.uint8)

@@ -87,7 +87,7 @@ def parse_uniform(cells: Sequence[str]) -> tuple[Seconds, bool] | None:
     if match is None:
         return None
     ending = match[1] or ""
-    cells = [cell.strip() for cell in cells]
+    cells = [*map(str.strip, cells)]
     if ending:
         if not all(cell.endswith(ending) for cell in cells):
             return None

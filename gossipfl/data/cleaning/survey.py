@@ -209,8 +209,7 @@ def _enumerates(column: Column) -> bool:
 
 def used_words(column: Column) -> tuple[str, ...]:
     """The words that occur in rows, in the order of their first use."""
-    codes = np.unique(column.values)
-    return tuple(column.words[code] for code in codes if code >= 0)
+    return tuple(column.words[code] for code in column.used_codes().tolist())
 
 
 def is_flag(words: Sequence[str]) -> bool:

@@ -278,6 +278,10 @@ def _has_dates(column: Column) -> bool:
     return bool(known.min() > DAY_S or are_dates(known).mean() >= 0.5)
 
 
+def _are_midnights(times: NDArray[np.float64]) -> bool:
+    return bool((np.floor(times / DAY_S) * DAY_S == times).all())  # a remainder takes longer
+
+
 def join_clock(table: Table) -> tuple[Table, Column | None]:
     """The table and its column of times. Dates and times of day in several columns are combined."""
     mended = tuple(map(_without_damage, table.columns))
@@ -288,7 +292,7 @@ def join_clock(table: Table) -> tuple[Table, Column | None]:
     moving = [c for c in clocks if np.unique(c.values[:1000]).size > 1]
     dated = [c for c in moving or clocks if _has_dates(c)]
     dated = dated or [c for c in clocks if _has_dates(c)]
-    dates = [c for c in dated[:1] if not (c.values[~c.missing] % DAY_S).any()]
+    dates = [c for c in dated[:1] if _are_midnights(c.values[~c.missing])]
     hours = [c for c in (*moving, *clocks) if np.nanmax(c.values) <= DAY_S and not c.utc]
     hours = [c for c in hours if np.nanmin(c.values) >= 0]
     is_complete = bool(hours) if dates else len(clocks) > len({*map(id, hours)})

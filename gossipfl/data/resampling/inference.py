@@ -104,7 +104,9 @@ def infer_kind(column: Column, times: Float64Array | None) -> ColumnKind:
     quantity = quantity_of(column.measured_in)
     if not values.size:
         return "level"
-    if names_diagnostic(name, quantity, float(np.median(values)) + column.offset):
+    needs_middle = name.endswith("signal") or _BATTERY.search(name)
+    middle = float(np.median(values)) + column.offset if needs_middle else 0.0
+    if names_diagnostic(name, quantity, middle):
         return "diagnostic"
     if _is_angle(name, values, quantity) and not column.offset:
         return "angle"
@@ -214,9 +216,10 @@ def _are_daily(times: Float64Array) -> bool:
 
 def is_numbered(column: Column) -> bool:
     """Whether whole numbers are numbers of states or classes, not measurements."""
-    values = np.unique(column.values[~column.missing])
+    values = column.values[~column.missing]
     if column.offset or not values.size or (values != np.floor(values)).any():
         return False
+    values = np.unique(values)
     if values.size > 2 and (column.measured_in or _MEASURES.search(name_words(column.name))):
         return False
     # Classes repeat.

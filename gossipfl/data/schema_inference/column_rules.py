@@ -82,7 +82,9 @@ def _median(column: Column, unit: str) -> float:
     """The median as an input, which is in the cluster's unit."""
     wanted = unit or unit_of_name(column.name)
     factor, shift = conversion(column.measured_in, wanted) or (1.0, 0.0)
-    median = np.nanmedian(column.values)
+    ordered = np.sort(column.values)  # much faster than `nanmedian`; NaN comes last
+    count = int(ordered.searchsorted(ordered.dtype.type(np.nan)))
+    median = ordered[(count - 1) // 2 : count // 2 + 1].mean() if count else np.nan
     if (factor, shift) != (1.0, 0.0):
         median = (median + column.offset) * factor + shift - column.offset
     return float(str(np.float32(median)))

@@ -121,7 +121,7 @@ class StuckInputs(Check):
                 yield Finding(cause=Cause.STUCK, column=name, text=text)
 
     def _find(self, rows: Dataset, lane: Lane) -> Finding | None:
-        readings = rows.features[:, lane.place]
+        readings = rows.features[:, lane.place].copy()  # adjacent numbers are faster
         is_stuck = np.zeros(len(rows), np.bool_)
         newest_start = len(rows)
         for start, end in (*_constant_runs(readings), *_flickering_runs(readings)):
