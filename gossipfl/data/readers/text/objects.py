@@ -1,19 +1,20 @@
 """Reads JSON lines into blocks of columns, in which numbers stay numbers."""
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import compress
+from itertools import compress, islice
 from types import NoneType
 from typing import Any, Final, Self
 
 import numpy as np
-from attrs import frozen
+from attrs import Factory, define, frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import FLOAT32_MAX, Decimal
 from gossipfl.data.cells.plain_numbers import plain_numbers
 from gossipfl.data.cells.text_array import Places, TextArray
 from gossipfl.data.cells.words import clean_text
-from gossipfl.data.readers.text.blocks import in_blocks
+from gossipfl.data.readers.text.blocks import BLOCK_CHARS, in_blocks, rows_per_block
 from gossipfl.data.readers.text.layout import Cells
 from gossipfl.data.records.cells import json_cell, leaves, object_values
 
@@ -42,14 +43,57 @@ def read_objects(lines: Iterable[str], first: int) -> Iterator[Entry]:
             yield number, values, line
 
 
-def object_blocks(entries: Iterator[Entry], width: int) -> Iterator[list[Entry]]:
-    """Successive entries.
+@define
+class ObjectBlock:
+    """Successive objects, without their dictionaries.
 
-    The first block sets the offset of large numbers. So it is measured by its cells, like that of
-    all other records. That would be slow for the others.
+    values: of all objects in turn, one for each name.  lines, numbers: from which they were read.
+    broken: the numbers of damaged lines.
+    has_other_names: whether any object has further names, which are left out.
     """
-    yield next(in_blocks(entries, width, _cell_chars), [])
-    yield from in_blocks(entries, width, lambda entry: len(entry[2]))
+
+    names: Sequence[str]
+    values: list[Any] = Factory(list)
+    lines: list[str] = Factory(list)
+    numbers: list[int] = Factory(list)
+    broken: list[int] = Factory(list)
+    has_other_names: bool = False
+
+    @property
+    def grid(self) -> "ObjectGrid":
+        return ObjectGrid(self.names, self.values, self.lines)
+
+    def fill(self, entries: Iterable[Entry], chars_max: float = math.inf) -> Self:
+        """Takes entries until their lines have this many characters."""
+        order = list(self.names)
+        known = set(order)
+        values = self.values
+        chars = 0
+        for number, found, line in entries:
+            if not found:
+                self.broken.append(number)
+                continue
+            if [*found] == order:
+                values += found.values()
+            else:
+                values += map(found.get, order)
+                self.has_other_names |= not known.issuperset(found)
+            self.lines.append(line)
+            self.numbers.append(number)
+            chars += len(line)
+            if chars >= chars_max:
+                break
+        return self
+
+
+def object_blocks(entries: Iterator[Entry], names: Sequence[str]) -> Iterator[ObjectBlock]:
+    """The first block sets the offset of large numbers. So it is measured by its cells, like that
+    of all other records. That would be slow for the others.
+    """
+    block = ObjectBlock(names).fill(next(in_blocks(entries, len(names), _cell_chars), []))
+    while block.numbers or block.broken:
+        yield block
+        block = ObjectBlock(names).fill(islice(entries, rows_per_block(len(names))), BLOCK_CHARS)
 
 
 def _cell_chars(entry: Entry) -> int:
@@ -58,35 +102,17 @@ def _cell_chars(entry: Entry) -> int:
 
 @frozen
 class ObjectGrid:
-    """A `Grid` of objects.
-
-    values: of all objects in turn, one for each name.  lines: from which they were read.
-    has_other_names: whether any object has further names, which are left out.
-    """
+    """A `Grid` of objects; see `ObjectBlock`."""
 
     names: Sequence[str]
     values: list[Any]
     lines: Sequence[str]
-    has_other_names: bool = False
-
-    @classmethod
-    def of(cls, names: Sequence[str], objects: Iterable[Values], lines: Sequence[str]) -> Self:
-        order = list(names)
-        known = set(names)
-        has_other_names = False
-        values: list[Any] = []
-        for found in objects:
-            if [*found] == order:
-                values += found.values()
-            else:
-                values += map(found.get, order)
-                has_other_names = has_other_names or not known.issuperset(found)
-        return cls(names, values, lines, has_other_names)
 
     def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
         column = self._column(place)
-        if isinstance(rows, slice) and set(map(type, column)) <= {str, NoneType}:
-            return [value or "" for value in column[rows]]
+        kinds = set(map(type, column))
+        if isinstance(rows, slice) and kinds <= {str, NoneType}:
+            return [value or "" for value in column[rows]] if NoneType in kinds else column[rows]
         return [self._text(row, place) for row in np.arange(len(column))[rows].tolist()]
 
     def _column(self, place: int) -> list[Any]:

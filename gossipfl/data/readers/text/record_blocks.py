@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from gossipfl.data.readers.text.blocks import in_blocks
 from gossipfl.data.readers.text.builder import Builder
-from gossipfl.data.readers.text.objects import Entry, ObjectGrid, object_blocks
+from gossipfl.data.readers.text.objects import Entry, object_blocks
 from gossipfl.data.records.cells import Numbered
 
 
@@ -31,13 +31,9 @@ def add_objects(
     builder: Builder, entries: Iterator[Entry], names: Sequence[str], *, wants_new_names: bool
 ) -> None:
     """The same for JSON lines."""
-    for block in object_blocks(entries, len(names)):
-        for number, values, _ in block:
-            if not values:
-                builder.note_broken(number, 0)
-        if intact := [entry for entry in block if entry[1]]:
-            numbers, objects, lines = zip(*intact, strict=True)
-            grid = ObjectGrid.of(names, objects, lines)
-            if wants_new_names and grid.has_other_names:
-                raise NewName
-            builder.add_objects(numbers, grid)
+    for block in object_blocks(entries, names):
+        if wants_new_names and block.has_other_names:
+            raise NewName
+        for number in block.broken:
+            builder.note_broken(number, 0)
+        builder.add_objects(block.numbers, block.grid)

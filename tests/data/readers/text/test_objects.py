@@ -32,7 +32,7 @@ def read(tmp_path, objects):
 def test_an_object_has_the_cells_that_the_standard_library_gives(line):
     pairs = zip(read_objects([line], 1), read_json_lines([line], 1), strict=True)
     for (_, values, _), (_, cells) in pairs:
-        grid = ObjectGrid.of([*values], [values], [line])
+        grid = ObjectGrid([*values], [*values.values()], [line])
         assert [(name, *grid.texts(place)) for place, name in enumerate(values)] == [*cells.items()]
 
 
