@@ -19,8 +19,8 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.opening import survey_file
 from gossipfl.data.table import Column, count_rows
 from gossipfl.errors import DataError
-from gossipfl.tasks.manifests import are_recordings, propose_for_recordings, schema_like
-from gossipfl.tasks.reading import infer_schema, propose_schema
+from gossipfl.tasks.manifests import propose_for_recordings, schema_like
+from gossipfl.tasks.reading import are_recordings, infer_schema, propose_schema
 from gossipfl.tasks.reading import read as read_dataset
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import ModelSpec

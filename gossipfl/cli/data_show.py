@@ -125,8 +125,7 @@ def _show_file(file: Path, like: Path | None, spec: ModelSpec, *, as_json: bool)
     from gossipfl.data.schema_inference.arrays import array_schema
     from gossipfl.data.schema_inference.opening import open_file
     from gossipfl.data.windows import Windowing
-    from gossipfl.tasks.manifests import are_recordings
-    from gossipfl.tasks.reading import infer_schema, propose_schema
+    from gossipfl.tasks.reading import are_recordings, infer_schema, propose_schema
 
     given = spec.format
     choices = spec.choices()

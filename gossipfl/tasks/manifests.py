@@ -16,7 +16,7 @@ from gossipfl.data.dataset import Dataset, balanced_weights
 from gossipfl.data.preprocessing.arrays import Arrays, as_windows
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
-from gossipfl.data.recordings.folder import has_named_classes, has_pictures, has_recordings
+from gossipfl.data.recordings.folder import has_pictures
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.arrays import array_schema
@@ -36,7 +36,7 @@ from gossipfl.learning.settings import RIDGE_BATCH_MAX, TrainingSettings
 from gossipfl.learning.training_fields import VALUES_CLIP_NORM
 from gossipfl.protocol.groups.census import USUAL_ROWS, unsummable
 from gossipfl.tasks.conflicts import check, explained, features_of, refuse
-from gossipfl.tasks.reading import propose_schema, read
+from gossipfl.tasks.reading import are_recordings, has_bursts, propose_schema, read
 from gossipfl.tasks.registry import chosen_task, fitter_of, task_of, with_plugin
 from gossipfl.tasks.sound_rows import rows_for_scales
 from gossipfl.tasks.spec import BALANCED, ClusterSpec, ModelSpec
@@ -360,7 +360,7 @@ def extractor_hints(
     if medium_of(schema).is_pictures:
         return []
     is_table = not (schema.captures or spec.front_end)
-    if isinstance(like, Path) and is_table and _has_bursts(like, spec, may_differ=True):
+    if isinstance(like, Path) and is_table and has_bursts(like, spec, may_differ=True):
         return [f"the files differ in length, so they are read as one table. {_AS_RECORDINGS}"]
     turned = attrs.evolve(schema, dimensions=schema.dimensions[::-1])
     is_usual = form_for(schema, "auto") or form_for(turned, "auto")
@@ -386,23 +386,6 @@ def extractor_hints(
         ]
     hint = "dense layers learn little from raw samples: --front-end full gives them features"
     return [hint] if spec.linear or spec.hidden else []
-
-
-def are_recordings(like: Path, spec: ModelSpec) -> bool:
-    """Whether a new model takes each file as a recording, and not as rows of one table."""
-    is_supervised = chosen_task(spec.choices()).is_supervised and not spec.horizon
-    target = () if spec.target == UNNAMED else spec.target
-    if has_recordings(like) or (is_supervised and has_named_classes(like, target)):
-        return True
-    return _has_bursts(like, spec, may_differ=spec.front_end in ("small", "full"))
-
-
-def _has_bursts(like: Path, spec: ModelSpec, *, may_differ: bool) -> bool:
-    if spec.choices().anomalies != "auto" or spec.front_end == "none" or not like.is_dir():
-        return False
-    from gossipfl.data.recordings.captures import are_bursts
-
-    return are_bursts(like, may_differ=may_differ)
 
 
 def _stray_remedy(like: Path, spec: ModelSpec) -> str:

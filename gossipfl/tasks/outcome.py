@@ -1,12 +1,11 @@
 """Reports on a model: what it learns, the result of its training, and that of simpler rivals."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import attrs
 from attrs import frozen
 
-from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.common.listing import escaped, first_names
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
@@ -17,6 +16,9 @@ from gossipfl.learning.quality import Hits, doubt
 from gossipfl.learning.report import LabelReport, ValueReport
 from gossipfl.tasks.naive import Guess
 from gossipfl.tasks.reports import Assessment, Line, assess_labels, assess_values
+
+if TYPE_CHECKING:  # `data show` describes a task without the code of models and clusters
+    from gossipfl.answers.trained import TrainedModel, UsableModel
 
 
 @frozen(kw_only=True)
@@ -36,7 +38,7 @@ class Outcome:
     held_groups: the people or machines of recordings that are only in `held`.
     """
 
-    model: TrainedModel
+    model: "TrainedModel"
     fits: int
     best: int
     stopped_early: bool
@@ -170,7 +172,7 @@ class Reporter:
             *test,
         ]
 
-    def assess(self, model: UsableModel, examples: Dataset) -> Assessment:
+    def assess(self, model: "UsableModel", examples: Dataset) -> Assessment:
         """The quality on examples with known targets. Raises DataError."""
         report = model.judge(examples)
         if isinstance(report, LabelReport):

@@ -12,13 +12,15 @@ from gossipfl.data.preprocessing.inputs import Inputs
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.npz_source import infer_npz_schema
+from gossipfl.data.recordings.folder import has_named_classes, has_recordings
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import NO_CHOICES, Choices
-from gossipfl.data.schema_inference.proposal import Proposal
+from gossipfl.data.schema_inference.proposal import UNNAMED, Proposal
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import DataError
 from gossipfl.tasks.registry import chosen_task, task_of, with_plugin
+from gossipfl.tasks.spec import ModelSpec
 
 
 def read(path: Path | Arrays, *, schema: Schema, given: FileFormat = PLAIN) -> Dataset:
@@ -73,3 +75,22 @@ def propose_schema(
     del found
     choices = attrs.evolve(choices, increases=(*choices.increases, *totals))
     return propose_schema(path, target, windowing, choices, given)
+
+
+def are_recordings(like: Path, spec: ModelSpec) -> bool:
+    """Whether a new model takes each file as a recording, and not as rows of one table."""
+    is_supervised = chosen_task(spec.choices()).is_supervised and not spec.horizon
+    target = () if spec.target == UNNAMED else spec.target
+    if has_recordings(like) or (is_supervised and has_named_classes(like, target)):
+        return True
+    return has_bursts(like, spec, may_differ=spec.front_end in ("small", "full"))
+
+
+def has_bursts(like: Path, spec: ModelSpec, *, may_differ: bool) -> bool:
+    if spec.choices().anomalies != "auto" or spec.front_end == "none" or not like.is_dir():
+        return False
+    from gossipfl.data.recordings.captures import are_bursts
+
+    return are_bursts(like, may_differ=may_differ)
+
+

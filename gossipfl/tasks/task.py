@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import frozen
 
-from gossipfl.answers.trained import TaskState, UsableModel
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
@@ -17,6 +16,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.tasks.conflicts import refuse
 
 if TYPE_CHECKING:
+    from gossipfl.answers.trained import TaskState, UsableModel
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
     from gossipfl.data.schema_inference.proposal import Proposer
@@ -132,13 +132,13 @@ class Task:
             raise ConfigError(f"--environment: this cluster {purpose}; give --data FILE")
         return None
 
-    def decode_state(self, content: bytes) -> TaskState:
+    def decode_state(self, content: bytes) -> "TaskState":
         """The reverse of `model.state.encode()`. Raises ValueError or TypeError."""
         raise ValueError("models of this task have no state")
 
     def evaluate(
         self,
-        model: UsableModel,
+        model: "UsableModel",
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
@@ -173,11 +173,11 @@ class Task:
         return with_wholes(found, model, readings)
 
     def test(
-        self, model: UsableModel, data: Path | Arrays, test: Path, given: FileFormat
+        self, model: "UsableModel", data: Path | Arrays, test: Path, given: FileFormat
     ) -> "Assessment":
         """`evaluate` on the rows of `test`, right after training on `data`."""
         return self.evaluate(model, test, given)
 
-    def wrapper(self, model: UsableModel) -> "Wrapper | None":
+    def wrapper(self, model: "UsableModel") -> "Wrapper | None":
         """The function that exported files have around the network, if its outputs need one."""
         return None

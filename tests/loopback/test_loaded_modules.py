@@ -67,3 +67,10 @@ def test_an_invited_node_loads_a_bounded_number_of_modules(first, tmp_path):
     modules = modules_in(log.read_text())
     assert not modules & {"numba", "rich", "zeroconf", "difflib", "fractions", "tomllib"}
     assert 0 < count_own(modules) <= NODE_MOST
+
+
+def test_showing_a_file_loads_neither_models_nor_the_json_parser(tmp_path):
+    write_rows(tmp_path / "rows.csv", "power", 0)
+    command = [*VERBOSE, "data", "show", tmp_path / "rows.csv", "--target", "power"]
+    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    assert not modules_in(done.stderr) & {"gossipfl.cluster.manifest", "numba", "orjson"}

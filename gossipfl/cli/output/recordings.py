@@ -15,7 +15,8 @@ from gossipfl.data.recordings.examples import Reading
 from gossipfl.data.recordings.folder import testing_part
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
-from gossipfl.tasks.manifests import are_recordings, propose_for_recordings, schema_like
+from gossipfl.tasks.manifests import propose_for_recordings, schema_like
+from gossipfl.tasks.reading import are_recordings
 from gossipfl.tasks.reports import Line, TextTable
 from gossipfl.tasks.spec import ModelSpec
 

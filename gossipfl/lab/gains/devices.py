@@ -24,7 +24,8 @@ from gossipfl.data.sources import load
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.lab.studies.devices import holdout_of
 from gossipfl.node.saved_settings.device_files import describes_device, machines_at
-from gossipfl.tasks.manifests import Show, are_recordings, make_manifest
+from gossipfl.tasks.manifests import Show, make_manifest
+from gossipfl.tasks.reading import are_recordings
 from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.spec import ModelSpec
 
