@@ -92,5 +92,3 @@ def has_bursts(like: Path, spec: ModelSpec, *, may_differ: bool) -> bool:
     from gossipfl.data.recordings.captures import are_bursts
 
     return are_bursts(like, may_differ=may_differ)
-
-
