@@ -5,6 +5,7 @@ that are odd go through the rules for single ones.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
 from typing import Any, Final, Literal
 
 import attrs
@@ -88,7 +89,6 @@ class Builder:
         self._wanted = wanted
         self._day_first = day_first
         self._earlier = earlier
-        self._screen = Screen(layout)
         beside = [each for each in wanted if each.kind == "numbers" and not each.apart]
         lanes = {each: lane for lane, each in enumerate(beside)}
         self._matrix = np.empty((max(rows, 16), len(beside)), np.float32)
@@ -104,6 +104,11 @@ class Builder:
         self._has_reading = np.zeros(len(numerical), np.bool_)
         self._lines: list[NDArray[np.int32]] = []
         self._count = 0
+
+    @cached_property
+    def _screen(self) -> Screen:
+        """Typed columns need none."""
+        return Screen(self._layout)
 
     def _collector(self, wanted: Wanted, lane: int | None) -> "Collector":
         if wanted.kind == "words":
