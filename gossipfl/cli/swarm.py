@@ -229,7 +229,14 @@ def command(
             click.echo(text, err=True)
         click.echo(f"Model: {work.manifest.summary()}\nStarting the nodes.", err=True)
         warm_kernels(manifest=work.manifest)
-        swarm = Swarm(directory, work.manifest, work.sources, network, group_size=size)
+        swarm = Swarm(
+            directory,
+            work.manifest,
+            work.sources,
+            network,
+            group_size=size,
+            is_temporary=not options.keep,
+        )
         if options.with_seed or cluster.secure_aggregation:
             rule = options.rule or "mean"
             swarm.link_by_peers(view=options.view, with_seed=options.with_seed, rule=rule)

@@ -60,6 +60,7 @@ def _run(path: Path, source: bytes) -> ModuleType:
     module = ModuleType(f"own_classes_{hash((path, source)):x}")
     module.__file__ = str(path)
     sys.modules[module.__name__] = module  # `dataclasses` and `inspect` look there
+    sys.path.append(str(path.parent))  # last, so that no file there hides an installed module
     try:
         exec(compile(source, path, "exec", dont_inherit=True), vars(module))
     except (Exception, SystemExit) as error:  # the owner's code can raise anything
@@ -69,7 +70,21 @@ def _run(path: Path, source: bytes) -> ModuleType:
         raise ConfigError(
             f"{path.name} cannot be imported: {type(error).__name__} at {place}: {text:.300}"
         ) from error
+    finally:
+        sys.path.remove(str(path.parent))
     return module
+
+
+def files_beside(path: Path) -> list[Path]:
+    """The files of the imported modules and packages that are in the folder of this one."""
+    found = []
+    for name, module in sorted(sys.modules.items()):
+        top = name.partition(".")[0]
+        file = Path(getattr(module, "__dict__", {}).get("__file__") or "")  # loads no lazy module
+        is_beside = file == path.with_name(f"{top}.py") or file.is_relative_to(path.parent / top)
+        if is_beside and top != "gossipfl":
+            found.append(file)
+    return found
 
 
 def place_in_files(error: BaseException, files: Collection[str]) -> str:

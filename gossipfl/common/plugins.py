@@ -52,11 +52,15 @@ class Plugin(Generic[T]):
     title: str
     is_own: bool = False
 
-    def create(self, *arguments: object) -> T:
-        """A new object. Raises PluginError."""
+    def create(self, **arguments: object) -> T:
+        """A new object, which gets the arguments by position. Raises PluginError."""
         try:
-            return self.kind(*arguments)
+            return self.kind(*arguments.values())
         except Exception as error:  # a plug-in can raise anything
+            is_in_call = error.__traceback__ and not error.__traceback__.tb_next
+            if isinstance(error, TypeError) and is_in_call:
+                wanted = ", ".join(["self", *arguments])
+                raise self.fault(f"needs __init__({wanted}), or none") from error
             raise self.failure(error) from error
 
     def failure(self, error: Exception) -> PluginError:
@@ -133,7 +137,15 @@ class Registry(Generic[T]):
         elif isinstance(given, str):
             if given.endswith(".py"):
                 raise PluginError(f"name the {self.kind}'s class too: {given}:Class")
+            if re.fullmatch(r"[\w/.]+:[A-Z]\w*", given):
+                whole = given.replace(":", ".py:")
+                raise PluginError(f"name the {self.kind}'s file with its ending: {whole}")
             return Plugin(self.find(given), f"the {self.kind} {self.full_name(given)}")
+        elif isinstance(given, resolve_name(self.base)):
+            raise PluginError(
+                f"give the class {type(given).__name__}, and not an object of it. "
+                "For other parameters, make a subclass"
+            )
         name = getattr(found, "__name__", f"{found!r:.40}")
         title = f"the {self.kind} {name}"
         return Plugin(self._checked(found, title, str(given) if file else name), title, True)

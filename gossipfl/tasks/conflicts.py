@@ -329,6 +329,7 @@ CONFLICTS: Final = (
     Conflict("swarm seed", ("topology", "selection"), IMPOSSIBLE,
              "the nodes exchange only with the seed"),
     Conflict("baseline", "rule", IMPOSSIBLE, "all but fedavg merge models in their own way"),
+    Conflict("rule", "codec", IMPOSSIBLE, "a rule merges whole models, which no codec compresses"),
     Conflict("own scheme", ("rule", "baseline"), IMPOSSIBLE, "it merges models in its own way"),
     Conflict("other algorithm", "privacy", NOT_BUILT, "private clusters learn only by gossip"),
     Conflict("other algorithm", "limits", NOT_BUILT, "only gossip supports them"),

@@ -171,7 +171,7 @@ def test_an_exception_names_its_file_and_line(ideas, option, moment):
         ("ideas.py:Mean", "no subclass of Selection"),
         ("idea.py:Oldest", "cannot read .*idea.py"),
         ("randm", "random"),
-        (RandomSelection(), "no subclass of Selection"),
+        (RandomSelection(), "give the class RandomSelection"),
         (Selection, "has to define choose"),
     ],
 )
@@ -304,3 +304,44 @@ def test_the_operator_hears_of_a_wrong_file_before_any_device(ideas, refused):
     assert "no subclass of Codec" in refused(
         "cluster", "create", "lab", "--scheme", "ideas.py:Mean"
     )
+
+
+@pytest.mark.parametrize("scheme", ["Some", "plain"])
+def test_a_rule_never_replaces_a_codec_or_a_protection_in_silence(ideas, scheme):
+    more = {"secure_aggregation": True} if scheme == "plain" else {"scheme": "ideas.py:Some"}
+    with pytest.raises(ConfigError, match=r"rule .*(merges whole models|compares and weighs)"):
+        simulate(rule="ideas.py:Mean", **more)
+
+
+def test_a_file_imports_a_module_beside_it_and_resume_notices_its_change(ideas):
+    folder = ideas.with_name("lab")
+    folder.mkdir()
+    (folder / "idea.py").write_text(
+        "from gossipfl.plugins import Selection\nfrom helper import pick\n"
+        "class Picked(Selection):\n    def choose(self, peers, rng):\n"
+        "        return pick(peers, key=lambda peer: peer.name)\n"
+    )
+    flags = "simulate 6 --data sides.csv --target side --rounds 9 --linear --resume runs"
+    command = [sys.executable, "-B", "-m", "gossipfl", *flags.split()]
+    for pick, runs in ("min", 1), ("min", 1), ("max", 2):
+        (folder / "helper.py").write_text(f"pick = {pick}\n")
+        subprocess.run([*command, "--selection", "lab/idea.py:Picked"], check=True)
+        assert len([*ideas.with_name("runs").iterdir()]) == runs
+
+
+def test_usual_mistakes_get_their_remedy(ideas):
+    class Bare(runpy.run_path(str(ideas))["Some"]):
+        def __init__(self):
+            pass
+
+    class Guessing(runpy.run_path(str(ideas))["Some"]):
+        def decode(self, payload):
+            return super().decode(payload) * self.rng.random(self.size)
+
+    for options, remedy in (
+        ({"scheme": Bare}, r"needs __init__\(self, size, tensors\)"),
+        ({"scheme": Guessing}, "decode must not use rng"),
+        ({"selection": "ideas:Oldest"}, r"ideas\.py:Oldest"),
+    ):
+        with pytest.raises(ConfigError, match=remedy):
+            simulate(**options)

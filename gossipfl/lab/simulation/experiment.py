@@ -121,6 +121,11 @@ class Experiment(Scenario):
         return divide(self.nodes, self.group_size) if self.manifest.has_groups else []
 
     @property
+    def unused(self) -> frozenset[str]:
+        """The options that have no effect on this run."""
+        return unused_options(self.algorithm, self.manifest.scheme)
+
+    @property
     def has_absences(self) -> bool:
         """Whether churn or faults can separate a node from the others."""
         return bool(self.faults.events) or (self.churn is not None and self.churn.happens)
@@ -479,7 +484,7 @@ def _adjacency(experiment: Experiment) -> Adjacency:
 
     In an algorithm without a graph, nodes agree on input statistics over the default topology.
     """
-    if "topology" in unused_options(experiment.algorithm):
+    if "topology" in experiment.unused:
         experiment = evolve(experiment, topology=TOPOLOGY)
     topology = _make_topology(experiment)
     return topology.adjacency(members_for(topology, experiment.nodes), 0)

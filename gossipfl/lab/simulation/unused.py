@@ -25,13 +25,15 @@ UNUSED: Final = {
     **dict.fromkeys(("el-local", "el-oracle"), _WITHOUT_GRAPH),
     **dict.fromkeys(("hegedus", "hegedus-parts", "ormandi"), _RANDOM_WALK),
     **dict.fromkeys(("hegedus-tokens", "hegedus-tokens-parts"), _RANDOM_WALK),
-    **dict.fromkeys(("dpsgd", "quasi-global", "choco-sign"), COMPRESSION | RESENDING),
+    **dict.fromkeys(("dpsgd", "quasi-global", "choco-sign", "rule"), COMPRESSION | RESENDING),
     **dict.fromkeys(("choco", "deepsqueeze", "motef"), RESENDING),
 }
 
 
-def unused_options(algorithm: object) -> frozenset[str]:
-    """algorithm: as in `Experiment`. A program's own algorithm can use any other option."""
+def unused_options(algorithm: object, scheme: str) -> frozenset[str]:
+    """algorithm, scheme: as in `Experiment`. A program's own algorithm can use any other option."""
     name = algorithm.partition(":")[0] if isinstance(algorithm, str) else ""
     unused = UNUSED.get(name, frozenset())
-    return unused if name == "gossip" else unused | {"selection"}
+    if name != "gossip":
+        return unused | {"selection"}
+    return unused | {"keep_ratio"} if scheme == "plain" else unused

@@ -107,6 +107,10 @@ def make_run(
         rounds = spec.rounds or interaction.rounds
     if spec.group_size and not manifest.has_groups:
         refuse("group_size", "no secure_aggregation")
+    if spec.rule is not None and manifest.codec:
+        refuse("rule", "codec")
+    if spec.rule is not None and manifest.has_groups:
+        refuse("peer rule", "secure_aggregation")
     experiment = Experiment(
         manifest=manifest,
         nodes=nodes,

@@ -11,6 +11,7 @@ from typing import Final
 import cattrs
 
 import gossipfl
+from gossipfl.common.class_files import files_beside
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.experiment import Experiment, Result, converter
 from gossipfl.lab.studies.case_messages import read_message
@@ -76,8 +77,10 @@ def _plugin_code(experiment: Experiment) -> str:
     for registry, name in named:
         if isinstance(name, str):  # `Case.code` has a program's classes
             with suppress(ConfigError, OSError):
-                file = Path(inspect.getfile(registry.load(name).kind))
-                hashes += sha256(file.read_bytes()).hexdigest()
+                plugin = registry.load(name)
+                file = Path(inspect.getfile(plugin.kind))
+                for each in (file, *(files_beside(file) if plugin.is_own else ())):
+                    hashes += sha256(each.read_bytes()).hexdigest()
     return hashes
 
 

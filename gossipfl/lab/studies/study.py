@@ -8,7 +8,6 @@ from attrs import evolve, field, frozen
 
 from gossipfl.lab.simulation.experiment import Experiment, Result
 from gossipfl.lab.simulation.population import Rows
-from gossipfl.lab.simulation.unused import unused_options
 from gossipfl.lab.studies.history import Histories, history_of
 from gossipfl.lab.studies.origin import describe_origin
 
@@ -50,7 +49,7 @@ def distinct_cases(cases: Iterable[Case]) -> list[Case]:
     """Of runs that differ only in options which their algorithm does not use, the first one."""
     found: dict[str, Case] = {}
     for case in cases:
-        unused = unused_options(case.experiment.algorithm).intersection(case.changes)
+        unused = case.experiment.unused.intersection(case.changes)
         changes = {key: None if key in unused else x for key, x in case.changes.items()}
         reduced = evolve(case, changes=changes, unused=unused)
         found.setdefault(reduced.label, reduced)

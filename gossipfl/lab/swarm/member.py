@@ -35,6 +35,7 @@ class Member:
     answers: whether it has responded since its last start.
     own_clock: whether it is started with a wall clock that `jump` can change.
     command: the gossipfl command that runs it.
+    is_temporary: whether its directory is deleted when the command ends.
     variables: of its environment, in addition to those of this process.
     """
 
@@ -47,6 +48,7 @@ class Member:
     own_clock: bool = False
     command: tuple[str, ...] = ("node",)
     variables: dict[str, str] = field(factory=dict)
+    is_temporary: bool = False
     is_away: bool = field(default=False, init=False)
     _is_suspended: bool = field(default=False, init=False)
     _clock_off_s: float = field(default=0.0, init=False)
@@ -182,7 +184,11 @@ class Member:
         """The error to raise, with the last line of its error output."""
         words = self.errors.read_text("utf-8", "replace").strip().splitlines()
         last = words[-1] if words else "there is no error output"
-        return NodeDied(f"{self.name} has ended: {last} (more in {self.errors})")
+        return NodeDied(f"{self.name} has ended: {last} ({self.where_to_look})")
+
+    @property
+    def where_to_look(self) -> str:
+        return "--keep keeps its log" if self.is_temporary else f"more in {self.errors}"
 
     @property
     def _is_running(self) -> bool:

@@ -49,6 +49,7 @@ class Swarm:
         network: Network | None = None,
         names: Sequence[str] = (),
         group_size: int | None = None,
+        is_temporary: bool = False,
     ) -> None:
         """Create the authority and admit all nodes.
 
@@ -56,12 +57,14 @@ class Swarm:
         network: between the nodes; loopback by default.
         names: of the nodes. Default: node-0, node-1 and so on.
         group_size: for secure aggregation.
+        is_temporary: whether the directory is deleted when the command ends.
         """
         self.directory = directory
         self.network = network or Network()
         self.manifest = manifest
         self._addresses: set[str] = set()
         self._group_size = group_size
+        self._is_temporary = is_temporary
         self.seed: Member | None = None
         self.left_out: list[NodeDied] = []
         self.operator = Operator.create(directory / "cluster", manifest)
@@ -76,7 +79,8 @@ class Swarm:
         take_join_file(home, join_file)
         write_weights(home, self.manifest)
         command = ("node",) if role == "peer" else (role,)
-        return Member(name, home, ["--state", str(home), *flags], command=command)
+        arguments = ["--state", str(home), *flags]
+        return Member(name, home, arguments, command=command, is_temporary=self._is_temporary)
 
     def prepare(self, script: FaultScript) -> None:
         """Prepare for a fault script before the start. Raises ConfigError if it is impossible
@@ -182,7 +186,7 @@ class Swarm:
             if waiting.cancelled_caught:
                 raise StateError(
                     f"{member.name} has not answered for {START_TIMEOUT_S:.0f} s: too many nodes "
-                    f"for this machine? (more in {member.errors})"
+                    f"for this machine? ({member.where_to_look})"
                 )
 
     async def _wait_or_leave_out(self, member: Member) -> None:

@@ -66,6 +66,7 @@ class PluginCodec(codec.Codec):
     plugin: Codec
     size: int
     keep_ratio: float
+    rng: np.random.Generator
 
     @property
     def payload_max(self) -> int:
@@ -80,7 +81,10 @@ class PluginCodec(codec.Codec):
         bounded = residual.clip(-ENTRY_MAX, ENTRY_MAX)
         try:
             payload = self.plugin.encode(bounded, keep_ratio or self.keep_ratio)
+            before = self.rng.bit_generator.state
             self._read(payload)
+            if self.rng.bit_generator.state != before:
+                raise ValueError("decode must not use rng, because each device has another")
         except Exception as error:  # a plug-in can raise anything
             failure = self.source.describe(error)
             problem = f"cannot encode a difference and decode it again: {failure}"
@@ -152,7 +156,7 @@ def open_codec(
 ) -> PluginCodec:
     """Raises PluginError."""
     size = tensors[-1][1]
-    plugin = source.create(size, tensors)
+    plugin = source.create(size=size, tensors=tensors)
     if not hasattr(plugin, "rng"):  # a codec can have one of its own
         plugin.rng = rng
-    return PluginCodec(source, plugin, size, keep_ratio)
+    return PluginCodec(source, plugin, size, keep_ratio, rng)

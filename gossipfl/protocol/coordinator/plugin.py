@@ -43,7 +43,9 @@ def open_rule(given: Given) -> Combine:
             step = np.array(rule.combine(updates, weights), np.float64)
         except Exception as error:  # a plug-in can raise anything
             raise plugin.failure(error) from error
-        if step.shape != (size,) or not (np.abs(step) <= STEP_MAX).all():
+        if step.shape != (size,):
+            raise plugin.fault(f"must return {size} finite numbers, not the shape {step.shape}")
+        if not (np.abs(step) <= STEP_MAX).all():
             raise plugin.fault(f"must return {size} finite numbers")
         return step
 

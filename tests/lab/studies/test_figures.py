@@ -52,16 +52,28 @@ def test_the_command_says_that_an_option_affects_no_run():
 
 
 def test_each_algorithm_states_its_unused_options():
-    assert UNUSED.keys() == {"gossip", "alone", "central", *PLAIN, *TUNED}
+    assert UNUSED.keys() == {"gossip", "alone", "central", "rule", *PLAIN, *TUNED}
 
 
 @pytest.mark.parametrize("name", UNUSED)
 def test_unused_options_change_no_result(name):
     usual = USUAL | {"baseline": name, "linear": True, "loss_function": "binary"}
+    if name == "rule":
+        usual |= {"baseline": None, "rule": "median"}
     changed = {key: OTHER[key] for key in UNUSED[name] - {"faults"}}
+    if name == "rule":  # with this scheme, it would be the rule of real nodes
+        del changed["scheme"]
     first = gossipfl.simulate(TWO_CLASSES, 6, **usual).result
     second = gossipfl.simulate(TWO_CLASSES, 6, **usual | changed).result
     assert evolve(second, experiment=first.experiment) == first
+
+
+def test_whole_models_have_no_keep_ratio():
+    sweep = {"scheme": ["plain", "anchored"], "keep_ratio": [0.1, 0.5]}
+    study = gossipfl.compare(TWO_CLASSES, 4, sweep=sweep, rounds=3, workers=1).study
+    assert len(study.results) == 3
+    other = gossipfl.simulate(TWO_CLASSES, 4, rounds=3, scheme="plain", keep_ratio=0.5)
+    assert other.result.curve == study.results[0].curve
 
 
 def test_a_round_mixes_on_the_graph_on_which_it_has_sent():
