@@ -30,7 +30,7 @@ from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.readers.text.objects import ObjectGrid
 from gossipfl.data.readers.text.remarks import is_remark
 from gossipfl.data.readers.text.screening import Screen, is_row
-from gossipfl.data.readers.text.splitting import Rows, StrayQuote, split_block, split_without_quotes
+from gossipfl.data.readers.text.splitting import Rows, StrayQuote, split_block, split_singly
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
@@ -128,7 +128,7 @@ class Builder:
         try:
             rows = split_block(lines, following, number, self._layout, quoted=quoted)
         except StrayQuote:
-            rows = split_without_quotes(lines, number, self._layout.separator)
+            rows = split_singly(lines, number, self._layout.separator)
             self._add_split(rows, may_have_headers=False)
         else:
             self._add_split(rows, may_have_headers=True)

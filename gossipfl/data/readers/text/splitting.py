@@ -167,9 +167,16 @@ def _parse(lines: list[str], following: Iterator[str], number: int, layout: Layo
     return Rows.of(numbers, rows)
 
 
-def split_without_quotes(lines: Sequence[str], number: int, separator: str) -> Rows:
-    """A row for each line, so that a stray quote cannot swallow the following lines."""
-    plain = [line.replace('"', "") for line in lines]
+def split_singly(lines: Sequence[str], number: int, separator: str) -> Rows:
+    """A row for each line, so that a stray quote affects no other line."""
+    paired = [line.replace('"', "") if line.count('"') % 2 else line for line in lines]
     numbers = range(number, number + len(lines))
-    rows = _split("".join(plain), numbers, separator)
-    return rows or Rows.of(numbers, split_plainly(plain, separator))
+    rows = _split_quoted("".join(paired), numbers, separator)
+    return rows or Rows.of(numbers, [_parse_line(line, separator) for line in paired])
+
+
+def _parse_line(line: str, separator: str) -> Cells:
+    try:
+        return next(csv.reader([line], delimiter=separator, skipinitialspace=True, strict=True))
+    except csv.Error:
+        return split_plainly([line.replace('"', "")], separator)[0]

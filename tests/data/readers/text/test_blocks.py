@@ -89,6 +89,16 @@ def test_a_stray_quote_does_not_repeat_the_parsing_of_its_block(tmp_path, monkey
     assert table.column("remark").cell(500) == "new seal"
 
 
+@pytest.mark.parametrize("remark", ["ok, checked", 'a 5" pipe, new'])
+def test_a_stray_quote_leaves_the_quoted_cells_of_other_lines_whole(tmp_path, remark):
+    quoted = remark.replace('"', '""')
+    lines = [f'{n % 9},"{quoted}",{n % 7}' for n in range(3000)]
+    lines[500] = '5,"new seal,50'
+    table = read(tmp_path, ["flow,remark,power", *lines])
+    assert len(table) == 3000
+    assert table.column("remark").words == (remark, "new seal")
+
+
 def test_a_quoted_cell_can_span_the_end_of_a_block(tmp_path):
     lines = [f"{n % 9},ok,{n % 7}" for n in range(17_000)]
     lines[2**14 - 1] = '5,"new\nseal",50'
