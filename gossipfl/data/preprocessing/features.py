@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 import attrs
@@ -36,6 +37,8 @@ from gossipfl.errors import DataError
 from gossipfl.kernels.reference.cells import FAR, GAP, PLACE
 
 CHECK_UNIT: Final = "; unless it is real, check --decimal and --unit"
+# Alarms and curves convert the same columns at each poll.
+CONVERSIONS_KEPT: Final = 256
 
 
 @attrs.frozen(eq=False)
@@ -292,10 +295,15 @@ def numbers_of(
 def _as_numbers(lanes: Sequence[tuple[Origin, NDArray[Any]]]) -> Float32Array:
     """f32[n, lanes]: the input of each number or switch, with NaN for gaps."""
     origins, cells = zip(*lanes, strict=True)
-    converter = Conversion(origins)
+    converter = _find_conversion(origins)
     values = np.empty((len(cells[0]), converter.width), np.float32)
     converter.convert_columns(cells, NO_TIMES, values)
     return values[:, converter.plan.lanes[:, PLACE].astype(np.int64)]
+
+
+@lru_cache(CONVERSIONS_KEPT)
+def _find_conversion(origins: tuple[Origin, ...]) -> Conversion:
+    return Conversion(origins)
 
 
 def _sources(timeline: Timeline, schema: Schema, given: FileFormat) -> list[Column | None]:

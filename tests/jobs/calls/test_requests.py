@@ -9,6 +9,7 @@ import trio
 
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat
+from gossipfl.data.preprocessing.named_rows import table_of
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
@@ -172,3 +173,9 @@ def test_a_request_that_powershell_has_stripped_of_quotes_works_from_its_file():
     with pytest.raises(Refusal, match="shell has removed the double quotes"):
         decode(b"{readings: {flow: 3.1}}")
     assert decode('{"readings": {}}\r\n'.encode("utf-16")) == {"readings": {}}
+
+
+def test_numbers_that_a_table_has_as_texts_lose_their_offset_too():
+    table = table_of([{"hours": "1000000.25"}, {"hours": 1_000_002.0}], {"hours": RULES["hours"]})
+    schema = Schema(columns=["hours"], recipe=[RULES["hours"]], target="power")
+    assert ExampleBuilder(schema).inputs(table, PLAIN, None).values.tolist() == [[0.25], [2]]
