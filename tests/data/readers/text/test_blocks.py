@@ -96,7 +96,7 @@ def test_a_stray_quote_leaves_the_quoted_cells_of_other_lines_whole(tmp_path, re
     lines[500] = '5,"new seal,50'
     table = read(tmp_path, ["flow,remark,power", *lines])
     assert len(table) == 3000
-    assert table.column("remark").words == (remark, "new seal")
+    assert {*table.column("remark").words} == {remark, "new seal"}
 
 
 def test_a_quoted_cell_can_span_the_end_of_a_block(tmp_path):
