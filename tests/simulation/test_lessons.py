@@ -10,6 +10,7 @@ from attrs import evolve
 
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
+from gossipfl.data.readers.text import reader
 from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.lessons.results.store import ResultStore
 from tests.simulation.cluster import until
@@ -255,6 +256,19 @@ async def test_more_of_the_only_label_reads_no_earlier_lessons(
         assert [each.args[1] for each in reads.call_args_list if each.args[1] != 0] == []
         await teach(hall, [{"value": other, "readings": COLD}])
         await until(lambda: schema_of(hall), within_s=5)
+
+
+async def test_the_first_model_is_defined_without_parsing_text(
+    autojump_clock, cluster, hall, rng, monkeypatch
+):
+    find_layout = Mock(side_effect=reader.find_layout)
+    monkeypatch.setattr(reader, "find_layout", find_layout)
+    async with cluster.open():
+        await teach(hall, rooms(rng, 40))
+        await until(lambda: schema_of(hall), within_s=5)
+        assert schema_of(hall).row_columns == ("outdoor", "pressure")
+    headers = [each.args[0][0] for each in find_layout.call_args_list]
+    assert not [header for header in headers if "setpoint" in header]
 
 
 async def test_under_privacy_the_own_model_comes_long_before_the_definition(

@@ -16,6 +16,8 @@ from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.quality.sizes import widened
+from gossipfl.data.readers.typed.lists import ListRows
+from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.data.transforms.pieces import even_knots, usual_pieces
 from gossipfl.errors import DataError, StateError, TooFewRows
@@ -29,7 +31,6 @@ from gossipfl.sources.lessons.calls.rows import (
     ROWS_MAX,
     SOURCE,
     LessonRows,
-    as_csv,
     as_table,
     further_inputs,
     headings_of,
@@ -47,9 +48,8 @@ PROTECTED_LESSONS_MIN: Final = 60
 KNOTS_LESSONS: Final = 30
 # With other members, only a scale that is too narrow by this factor is worth a definition.
 NARROW: Final = 1.5
-# Files in the state directory.
+# A file in the state directory.
 MEASURED: Final = "measured-lessons.json"
-SAMPLE: Final = "sample-of-lessons.csv"
 MEASURED_BYTES_MAX: Final = 2**20
 
 
@@ -192,10 +192,11 @@ class LessonModels:
             x for x in task.options.get("without", ()) if find_name(x, headings)
         )
         disclosed = tuple((name, name) for name, _ in config.columns if find_name(name, headings))
-        path = config.state / SAMPLE
-        write_private(path, as_csv([headings, *(map(row.get, headings) for row in rows)]))
+        columns = {heading: [row.get(heading) for row in rows] for heading in headings}
+        newest_s = max((lesson.given_s for lesson in lessons), default=0.0)
+        data = InMemory.of(ListRows(SOURCE, columns, newest_s))
         try:
-            sample = NodeConfig(data=path, columns=disclosed, separator=",", decimal=".", header=1)
+            sample = NodeConfig(data=data, columns=disclosed, decimal=".")
             (made,) = with_models(
                 self._definitions.joined.cluster, [Task(options)], sample, classes
             )
@@ -204,9 +205,7 @@ class LessonModels:
 
                 (made,) = hide_scales([made], [task], partial(rows_of_file, sample))
         except DataError as error:
-            raise TooFewRows(str(error).replace(str(path), SOURCE)) from None
-        finally:
-            path.unlink(missing_ok=True)
+            raise TooFewRows(str(error)) from None
         assert isinstance(made.manifest, Manifest)
         return made.manifest if len(lessons) >= KNOTS_LESSONS else _with_even_knots(made.manifest)
 

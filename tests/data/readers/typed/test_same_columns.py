@@ -10,9 +10,8 @@ from gossipfl.api.data import find_data
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.typed.cells import of_values
+from gossipfl.data.readers.typed.lists import ListRows
 from gossipfl.data.readers.typed.reader import read_typed
-from gossipfl.data.readers.typed.rows import TypedRows
 from gossipfl.sources.lessons.calls.rows import as_table
 from tests.data import sheets
 
@@ -59,17 +58,6 @@ def random_columns(seed, makers):
     return columns
 
 
-class Lists(TypedRows):
-    def __init__(self, columns):
-        self.source = "the lists"
-        self.names = [*columns]
-        self._columns = [*columns.values()]
-        self.length = len(self._columns[0])
-
-    def cells(self, place, rows=None):
-        return of_values(self._columns[place][:rows])
-
-
 def by_file(name, write):
     def read(columns, folder):
         if name.endswith(".parquet"):
@@ -103,7 +91,7 @@ WAYS = {
     "pandas with Arrow": by_frame("pandas", with_arrow_types),
     "pandas with categories": by_frame("pandas", lambda frame: frame.astype("category")),
     "Polars": by_frame("polars"),
-    "lists": lambda columns, folder: read_typed(Lists(columns), ALL, PLAIN),
+    "lists": lambda columns, folder: read_typed(ListRows("the lists", columns), ALL, PLAIN),
 }
 
 
@@ -112,8 +100,10 @@ def assert_same(table, expected):
     for column, same in zip(table.columns, expected.columns, strict=True):
         for field in ("kind", "unit", "utc", "daily", "odd"):
             assert getattr(column, field) == getattr(same, field), (column.name, field)
-        if column.kind == "words":  # pandas and Python write True, and the others true
-            texts = [[str(x.cell(row)).lower() for row in range(len(x))] for x in (column, same)]
+        if column.kind == "words":
+            texts = [[str(x.cell(row)) for row in range(len(x))] for x in (column, same)]
+            if column.name == "door":  # pandas and Python write True, and the others true
+                texts = [[text.lower() for text in each] for each in texts]
             assert texts[0] == texts[1], column.name
         else:
             np.testing.assert_array_equal(column.numbers(), same.numbers(), column.name)
