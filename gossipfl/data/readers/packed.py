@@ -15,6 +15,7 @@ from typing import IO, Any, Final
 import attrs
 
 from gossipfl.data.format import FileFormat
+from gossipfl.data.readers.converted import convert_once
 from gossipfl.data.readers.faults import check_text
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX
@@ -29,7 +30,13 @@ _DAMAGE: Final = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile, zipfil
 
 def read_packed(path: Path, selection: Selection, given: FileFormat) -> Table:
     """See `read_text`. Raises DataError and OSError."""
-    with unpacked(path) as text:
+
+    def unpack(folder: Path) -> tuple[Path, str]:
+        _unpack(path, folder / "table", b"")
+        return folder / "table", ""
+
+    with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
+        text, _ = convert_once(path, Path(folder), unpack)
         check_text(path, text)
         return read_copy(text, path, selection, given)
 

@@ -1,7 +1,7 @@
 """Keeps the parsed columns of text files, while one command or a node's start reads them.
 
-The proposal of a model, training, alarms and the outline each read a file with other settings, so
-they cannot pass one table on. They get copies of the same columns instead; see `text/reuse.py`.
+The proposal of a model, training, alarms and the outline each read a file with their own settings,
+so they cannot share one table. They get copies of the same columns instead; see `text/reuse.py`.
 """
 
 from collections.abc import Iterator

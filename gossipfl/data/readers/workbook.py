@@ -5,6 +5,7 @@ import tempfile
 import zipfile
 import zlib
 from collections.abc import Collection, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Final
 from xml.etree.ElementTree import ParseError
@@ -14,12 +15,11 @@ import attrs
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers import excel, opendocument
+from gossipfl.data.readers.converted import convert_once
 from gossipfl.data.readers.packed import read_copy
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.shared_parses import BYTES_MAX, present_parses
 from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX
 from gossipfl.data.readers.text.layout import HEAD_LINES, Cells
-from gossipfl.data.readers.text.reuse import checksum_of
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
@@ -32,46 +32,11 @@ _DAMAGE: Final = (
 
 def read_workbook(path: Path, selection: Selection, given: FileFormat) -> Table:
     """See `read_text`. Raises DataError and OSError."""
+    write = partial(write_sheet, path, likely=selection.likely, wanted=given.sheet)
     with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
-        text, note = _write_sheet_once(path, Path(folder), selection.likely, given.sheet)
+        text, note = convert_once(path, Path(folder), write, given.sheet, selection.likely)
         given = attrs.evolve(given, separator=",", encoding="utf-8", decimal=".")
         return attrs.evolve(read_copy(text, path, selection, given, note), written="")
-
-
-@attrs.frozen
-class _KeptSheet:
-    """What `write_sheet` has made of a workbook with this size, for later readers."""
-
-    size: int
-    likely: Collection[str]
-    wanted: str | None
-    content: bytes
-    note: str
-
-    @property
-    def memory_bytes(self) -> int:
-        return len(self.content)
-
-
-def _write_sheet_once(
-    path: Path, folder: Path, likely: Collection[str], wanted: str | None
-) -> tuple[Path, str]:
-    """`write_sheet`, which within `parsing_once` repeats its result for the same bytes."""
-    parses = present_parses()
-    if parses is None:
-        return write_sheet(path, folder, likely, wanted)
-    size = path.stat().st_size
-    key = checksum_of(path, size)
-    kept = parses.find(key)
-    is_known = isinstance(kept, _KeptSheet) and (kept.size, kept.wanted) == (size, wanted)
-    # The likely names only matter if there was a choice among sheets.
-    if isinstance(kept, _KeptSheet) and is_known and (not kept.note or kept.likely == likely):
-        (folder / "sheet").write_bytes(kept.content)
-        return folder / "sheet", kept.note
-    text, note = write_sheet(path, folder, likely, wanted)
-    if text.stat().st_size <= BYTES_MAX // 2 and checksum_of(path, size) == key:
-        parses.keep(key, _KeptSheet(size, likely, wanted, text.read_bytes(), note))
-    return text, note
 
 
 @attrs.frozen

@@ -3,6 +3,7 @@
 import datetime as dt
 import gzip
 import os
+from unittest.mock import Mock
 
 import attrs
 import numpy as np
@@ -11,7 +12,7 @@ import pytest
 from gossipfl.data.cursors import cursor
 from gossipfl.data.cursors.cursor import Cursor, Query
 from gossipfl.data.format import PLAIN, FileFormat
-from gossipfl.data.readers import shared_parses, workbook
+from gossipfl.data.readers import packed, shared_parses, workbook
 from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.shared_parses import parsing_once, release_parses
@@ -80,17 +81,28 @@ def test_readers_of_a_compressed_file_share_its_columns(tmp_path, monkeypatch):
     assert not parsed
 
 
+def test_a_compressed_file_is_unpacked_once_until_it_changes(tmp_path, monkeypatch):
+    path = tmp_path / "log.csv.gz"
+    gzip_open = Mock(side_effect=gzip.open)
+    monkeypatch.setitem(packed._OPENERS, ".gz", gzip_open)
+    with parsing_once():
+        for last in (3, 4):
+            path.write_bytes(gzip.compress(write(tmp_path / "log.csv", flow=last).read_bytes()))
+            for selection in SELECTIONS[:2]:
+                assert load_one(path, selection, PLAIN).column("flow").cell(ROWS - 1) == last
+    assert gzip_open.call_count == 2
+
+
 def test_a_workbook_is_converted_once_until_it_changes(tmp_path, monkeypatch):
     path = tmp_path / "log.xlsx"
-    calls = []
-    write_sheet = workbook.write_sheet
-    monkeypatch.setattr(workbook, "write_sheet", lambda *x: calls.append(x) or write_sheet(*x))
+    write_sheet = Mock(side_effect=workbook.write_sheet)
+    monkeypatch.setattr(workbook, "write_sheet", write_sheet)
     with parsing_once():
         for last in (3, 4):
             sheets.write_excel(path, {"flow": [1, 2, last], "mode": ["a", "b", "a"]})
             for selection in SELECTIONS[:2]:
                 assert load_one(path, selection, PLAIN).column("flow").cell(2) == last
-    assert len(calls) == 2
+    assert write_sheet.call_count == 2
 
 
 def test_a_reader_can_change_its_columns(log, monkeypatch):
