@@ -135,6 +135,37 @@ def test_names_of_pandas_become_texts(pd):
     assert [*cells(pd.DataFrame(values, columns=[*"abab"]))] == ["a", "b", "a 2", "b 2"]
 
 
+def test_several_columns_can_have_nan_as_their_label(pd):
+    frame = pd.DataFrame([[1, 2], [3, 4]], columns=[float("nan"), float("nan")])
+    assert [*cells(frame).values()] == [[1, 3], [2, 4]]
+
+
+@pytest.mark.parametrize("step", [1, -1])
+def test_a_model_reads_the_booleans_of_either_library(pd, pl, step):
+    door = np.arange(200) % 3 == 0
+    columns = {"door": door, "air": np.sin(np.arange(200)), "is_cold": door}
+    own, other = [pd.DataFrame(columns), pl.DataFrame(columns)][::step]
+    model = gossipfl.train(own, target="is_cold", epochs=20)
+    assert model.classes == (("False", "True") if step == 1 else ("false", "true"))
+    expected = [model.classes[each] for each in door.tolist()]
+    assert model.predict(other).tolist() == expected
+    assert model.predict(pl.DataFrame(columns).to_dicts()).tolist() == expected
+    assert model.evaluate(other).score == 1
+
+
+@pytest.mark.filterwarnings("ignore:training limits 1 row")
+def test_a_frame_is_not_changed_and_is_read_anew_by_each_call(pd):
+    flow = np.sin(np.arange(300))
+    frame = pd.DataFrame({"flow": np.where(np.arange(300) == 5, -9999, flow), "power": 3 * flow})
+    frame["air"] = np.arange(300) % 7
+    before = frame.copy()
+    model = gossipfl.train(frame, target="power", epochs=1)
+    first = model.predict(frame)
+    assert frame.equals(before)
+    frame.loc[0] = frame.loc[1]
+    assert model.predict(frame)[0] == pytest.approx(first[1])
+
+
 def test_numbered_columns_are_those_of_a_file_without_a_header(pd, tmp_path):
     frame = pd.DataFrame(np.random.default_rng(0).normal(20, 3, (50, 3)).round(2))
     frame.to_csv(tmp_path / "raw.csv", header=False, index=False)

@@ -42,7 +42,7 @@ class _PandasRows(TypedRows):
         self._index = [index.get_level_values(level) for level in range(levels)]
         self._frame = frame
         self._labels = list(frame.columns)
-        self._has_twins = len(set(self._labels)) < len(self._labels)
+        self._has_twins = not frame.columns.is_unique
         self._arrays: dict[int, Any] = {}
         names, units = _names_and_units(self._labels)
         self.names = [*("" if x.name is None else str(x.name) for x in self._index), *names]

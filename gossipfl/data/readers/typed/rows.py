@@ -42,6 +42,7 @@ class InMemory(_SystemPath):
     """Rows of a program, for all functions that take the path of a table.
 
     No file has this path. `load_one` reads the rows instead, so all rules for files apply to them.
+    Pass the object on as it is: `Path(...)`, `resolve` and similar calls lose the rows.
     """
 
     rows: TypedRows
