@@ -258,13 +258,15 @@ async def test_more_of_the_only_label_reads_no_earlier_lessons(
         await until(lambda: schema_of(hall), within_s=5)
 
 
+@pytest.mark.parametrize("protection", [{}, {"secure_aggregation": True}])
 async def test_the_first_model_is_defined_without_parsing_text(
-    autojump_clock, cluster, hall, rng, monkeypatch
+    autojump_clock, cluster, rng, monkeypatch, protection
 ):
+    hall = cluster.found_by("hall", target="setpoint", **only_calls(cluster, "hall"), **protection)
     find_layout = Mock(side_effect=reader.find_layout)
     monkeypatch.setattr(reader, "find_layout", find_layout)
     async with cluster.open():
-        await teach(hall, rooms(rng, 40))
+        await teach(hall, rooms(rng, 70))
         await until(lambda: schema_of(hall), within_s=5)
         assert schema_of(hall).row_columns == ("outdoor", "pressure")
     headers = [each.args[0][0] for each in find_layout.call_args_list]
