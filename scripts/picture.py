@@ -2,6 +2,7 @@
 
 fleet: the page of `gossipfl demo wearables` at its end.
 page: both devices of `gossipfl demo rooms`, after one has taught the other.
+teaching: the form of a node without data, after its first lessons.
 """
 
 import base64
@@ -17,6 +18,8 @@ from gossipfl.fleet.view import FleetView
 from gossipfl.lab.swarm.demo import TESTED_ON, run_demo
 from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.rooms import PUPIL, TAUGHT, TEACHER, RoomsDemonstration
+from tests.equipment.mosquitto import free_port
+from tests.loopback.test_teaching_page import click, name_reading, running, see, teach
 from tests.monitoring.page.browser import Tab, open_browser
 
 FLEET_WIDTH = 1280
@@ -28,6 +31,9 @@ CAPTIONS: Final = {
     TEACHER: "1. On pi1, the owner says what an event of room2 was.",
     PUPIL: "2. pi2 recognises it in room5. No reading has left pi1.",
 }
+FORM_WIDTH = 1100
+# The air's temperature, the humidity, and the state.
+LESSONS: Final = ((3.5, 71, "cold"), (24, 48, "warm"), (5, 66, "cold"), (27.5, 41, "warm"))
 STYLE: Final = f"""
 body {{ margin: 0 {GAP}px; display: flex; gap: {GAP}px; background: #e4e7eb; color: #1b1f24 }}
 p {{ margin: 0; font: 600 19px/{CAPTION}px sans-serif }}
@@ -81,7 +87,28 @@ async def draw_fleet(picture: Path, directory: Path) -> None:
             await tab.draw(picture)
 
 
-PICTURES: Final = {"fleet": draw_fleet, "page": draw_rooms}
+async def draw_teaching(picture: Path, directory: Path) -> None:
+    port = free_port()
+    async with running(directory, port, "state"), open_browser() as tab:
+        await tab.call("Emulation.setScrollbarsHidden", hidden=True)
+        await tab.resize(FORM_WIDTH, HEIGHT)
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await name_reading(tab, "air", 4)
+        await click(tab, "#readings > button")
+        await name_reading(tab, "humidity", 69)
+        await teach(tab, "cold")
+        for air, humidity, state in LESSONS:
+            await trio.sleep(2)
+            await teach(tab, state, air=air, humidity=humidity)
+        await see(tab, "#lessons h3", "5 stored")
+        await tab.run("document.activeElement.value = ''; document.activeElement.blur()")
+        box = await tab.run("document.querySelector('#trial').getBoundingClientRect().toJSON()")
+        await tab.resize(FORM_WIDTH, round(box["height"]) + GAP)
+        await tab.run(f"scrollTo(0, {box['top'] - GAP / 2})")
+        await tab.draw(picture)
+
+
+PICTURES: Final = {"fleet": draw_fleet, "page": draw_rooms, "teaching": draw_teaching}
 
 if __name__ == "__main__":
     for name in sys.argv[1:] or PICTURES:

@@ -40,12 +40,16 @@ _NO_OLDER: Final = (math.inf, -math.inf), Curves()
 
 @frozen
 class _Plan:
-    """How to read the files.  builder: None for a recording without a model."""
+    """How to read the files.  builder: None for a recording without a model.
+
+    is_copy: whether the file is a copy of lessons. Rows that it loses were withdrawn, not rotated.
+    """
 
     path: Path
     wanted: dict[str, Wanted]
     given: FileFormat
     builder: ExampleBuilder | None
+    is_copy: bool = False
 
     def curves(self, table: Table) -> Curves:
         """Until its first row, a recording knows no columns. An earlier log then gives its own."""
@@ -97,7 +101,8 @@ class Past:
         plan = self._plan()
         if plan is None or (plan.builder is not None and not plan.wanted):
             return Curves()
-        if plan.wanted != self._wanted:
+        has_new_copy = plan.is_copy and dict(self._files(plan)) != self._stamps
+        if plan.wanted != self._wanted or has_new_copy:
             self._wanted = plan.wanted
             self._forget()
         self._update(plan, now_s)
@@ -114,7 +119,8 @@ class Past:
         for source in (each for each in self._sources if each.has_rows_in_files):
             given = evolve(source.format, columns=tuple(source.own_names.items()))
             wanted = wanted_columns(source.schema, given)
-            plans.append(_Plan(source.recording, wanted, given, task_of(source.schema).builder))
+            builder = task_of(source.schema).builder
+            plans.append(_Plan(source.recording, wanted, given, builder, not source.has_log))
         if not plans and self._recorder is not None:
             columns = [each for each in self._recorder.columns if each.has_readings]
             wanted = {each.heading: Wanted(each.name, each.kind or "level") for each in columns}

@@ -285,14 +285,19 @@ async def test_the_page_shows_what_a_changed_reading_does_and_takes_a_result(dry
         )
         await fill("moisture", await tab.run(value))
         await tab.run("document.querySelector('#teach button').click()")
-        await tab.wait(f"{shown}.includes('for the readings that you tried')")
+        await tab.wait(f"{shown}.includes('for these readings')")
         await fill("pressure", "")
         await tab.wait(f"{shown}.includes('pressure is missing')")
         await fill("time", datetime.fromtimestamp(at(320)).isoformat())
         await fill("moisture", dryer.truths[320])
         await tab.run("document.querySelector('#teach button').click()")
         await tab.wait(f"{shown}.includes('for the readings of that time')")
+        newest = "document.querySelector('#lessons li')"
+        await tab.wait(f"{newest}.textContent.includes('for the readings of')")
         await tab.draw(tmp_path / "trial.png")
+        await tab.run(f"{newest}.querySelector('button').click()")
+        await tab.wait(f"{shown}.includes('Withdrawn')")
+        assert post(dryer, "/learn", {"time": at(320), "withdraw": True})[0] == 404
         await tab.resize(390, 900)
         await tab.wait("document.documentElement.scrollWidth <= 390")
         assert tab.complaints == []

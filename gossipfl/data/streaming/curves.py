@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
+from typing import Final
 
 import numpy as np
 from attrs import Factory, evolve, frozen
@@ -20,6 +21,9 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
+
+# The copy of a lesson has its time in whole microseconds.
+ROUNDING_S: Final = 2e-6
 
 
 @frozen(kw_only=True, eq=False)
@@ -125,8 +129,9 @@ def with_targets(curves: Curves, schema: Schema, parts: Sequence[Dataset]) -> Cu
     targets = np.full((len(curves.times), len(names)), np.nan, np.float32)
     for rows in parts:
         moments = moments_of_rows(rows)
-        is_shown = (moments >= curves.times[0]) & (moments <= curves.times[-1])
-        targets[curves.times.searchsorted(moments[is_shown])] = rows.targets[is_shown]
+        places = curves.times.searchsorted(moments - ROUNDING_S)
+        is_shown = (moments + ROUNDING_S >= curves.times[0]) & (places < len(curves.times))
+        targets[places[is_shown]] = rows.targets[is_shown]
     return evolve(
         curves,
         names=(*names, *curves.names),

@@ -14,7 +14,7 @@ from typing import Any, Final
 from gossipfl.data.preprocessing.named_rows import Row
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
-from gossipfl.jobs.calls.by_time import TimedLessons
+from gossipfl.jobs.calls.by_time import OF_PAGE, TimedLessons
 from gossipfl.jobs.calls.lessons import (
     Remarks,
     Wait,
@@ -34,6 +34,7 @@ from gossipfl.jobs.calls.limits import UNAVAILABLE, Document, Refusal
 from gossipfl.jobs.calls.provisional import Provisional
 from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.reading import Reader
+from gossipfl.jobs.calls.recent import RecentLessons, read_key
 from gossipfl.jobs.calls.requests import (
     Question,
     is_withdrawal,
@@ -72,6 +73,37 @@ class Endpoint:
         answerer = self._stage.answerer()
         description: Document = await self._context.run_blocking(lambda: answerer.description)
         return description | {"time_zone": self._stage.time_zone}
+
+    async def describe_teaching(self) -> Document:
+        """Like `describe`, but also without a model, and with all else that the page's form needs.
+
+        `note` says why questions get no answer yet.
+        """
+        stage = self._stage
+        await stage.prepare()
+        recent = await self._read_recent()
+        wait = stage.find_wait()
+        model = stage.describe_plainly() if wait else await self.describe()
+        return recent.complete(model, has_model=wait is None) | {
+            "explains": wait is None and all(x["importance"] is not None for x in model["inputs"]),
+            "time_zone": stage.time_zone,
+            "has_log": stage.has_log,
+            "takes_lessons": self._ids is not None and not stage.is_unnamed,
+            "takes_new_readings": stage.takes_new_readings,
+            "lessons_missing": wait.lessons_missing if wait else None,
+            "note": wait.note if wait else "",
+            "count": recent.count,
+            "lessons": recent.describe(),
+        }
+
+    async def _read_recent(self) -> RecentLessons:
+        try:
+            recent: RecentLessons = await self._context.run_blocking(
+                RecentLessons, self._stage.stores
+            )
+        except StateError as error:
+            raise Refusal("", str(error), UNAVAILABLE) from None
+        return recent
 
     def publish(self) -> Published | None:
         """None unless `predict` would answer now."""
@@ -196,7 +228,44 @@ class Endpoint:
                 replies += await serve([*group], self._ids)
             except StateError as error:
                 raise refuse_for_disk(error) from None
+        if len(replies) == 1:
+            await self._remark_for_owner(replies[0])
         return replies
+
+    async def _remark_for_owner(self, reply: Document) -> None:
+        """A lesson from the page was typed by a person, who can still undo it."""
+        name = str(reply.get("id"))
+        if not name.startswith(OF_PAGE) or not reply.get("rows") or "note" in reply:
+            return
+        with suppress(Refusal):  # the lesson is stored in any case
+            recent = await self._read_recent()
+            if remark := recent.remark_on(name, has_classes=self._stage.has_classes):
+                reply["note"] = remark
+
+    async def undo(self, request: Document) -> Document:
+        """Withdraw one lesson of `describe_teaching`. To repeat that is no error."""
+        key = read_key(request)
+        if self._ids is None:
+            return {"withdrawn": 0}
+        try:
+            return {"withdrawn": await self._undo(key, self._ids)}
+        except StateError as error:
+            raise refuse_for_disk(error) from None
+
+    async def _undo(self, key: Key, ids: StoredIds) -> int:
+        stage = self._stage
+        waiting = await ids.open()
+        await stage.prepare()
+        gone: list[Result] = []
+        for store in stage.stores:
+            found = await self._context.run_blocking(store.find, [key])
+            gone += found.values()
+        if gone:
+            learnt = await ids.recall({"id": result.id} for result in gone)
+            await stage.withdraw(gone)
+            waiting.reopen(gone, learnt)
+            await ids.save()
+        return len(gone)
 
     async def _learn(self, requests: Sequence[Any], ids: StoredIds) -> list[Document]:
         stage = self._stage

@@ -4,6 +4,7 @@ import math
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -105,7 +106,13 @@ class Calls:
         self._asked: set[Address] = set()  # since the last lesson
         self._was_asked = trio.Event()
         self._token = trio.lowlevel.current_trio_token()
-        self._calls = {"predict": self._predict, "learn": self._learn, "describe": self._describe}
+        self._calls: dict[str, Callable[[list[Any]], Awaitable[list[Document]]]] = {
+            "predict": self._predict,
+            "learn": self._learn,
+            "describe": partial(self._describe, Endpoint.describe),
+            "teaching": partial(self._describe, Endpoint.describe_teaching),
+            "undo": self._undo,
+        }
 
     def find_published(self, task: Any, machine: Any, now_s: float) -> Published | None:
         """The present one, in any thread.  task, machine: None means the usual one."""
@@ -182,6 +189,7 @@ class Calls:
     async def call(self, name: str, body: object) -> Reply:
         """The reply to "predict", "learn" or "describe". A refusal is a reply too.
 
+        The page also calls "teaching" and "undo": see `Endpoint.describe_teaching`.
         body: bytes of JSON, or what they would give. The call PUBLISH takes a task and a machine.
         """
         document = None
@@ -280,11 +288,21 @@ class Calls:
         self._publish_lessons()
         return replies
 
-    async def _describe(self, requests: list[Any]) -> list[Document]:
-        async def describe(endpoint: Endpoint, own: Sequence[Any]) -> list[Document]:
-            return [await endpoint.describe()] * len(own)
+    async def _undo(self, requests: list[Any]) -> list[Document]:
+        async def undo(endpoint: Endpoint, own: Sequence[Any]) -> list[Document]:
+            return [await endpoint.undo(request) for request in own]
 
-        return await self._in_turn(describe, requests)
+        replies = await self._in_turn(undo, requests)
+        self._publish_lessons()
+        return replies
+
+    async def _describe(
+        self, describe: Callable[[Endpoint], Awaitable[Document]], requests: list[Any]
+    ) -> list[Document]:
+        async def serve(endpoint: Endpoint, own: Sequence[Any]) -> list[Document]:
+            return [await describe(endpoint)] * len(own)
+
+        return await self._in_turn(serve, requests)
 
     async def _in_turn(
         self,

@@ -32,6 +32,7 @@ from gossipfl.jobs.calls.limits import UNAVAILABLE, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
 from gossipfl.jobs.calls.published import Published
 from gossipfl.jobs.calls.reading import Reader
+from gossipfl.jobs.calls.recent import describe_reading
 from gossipfl.jobs.calls.requests import (
     Question,
     Truth,
@@ -42,6 +43,7 @@ from gossipfl.sources.lessons.calls.examples import lesson_readings_needed
 from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.sources.lessons.result_values import NEIGHBOURS, check_value
 from gossipfl.sources.lessons.results.joining import Joined
+from gossipfl.sources.lessons.results.store import ResultStore
 from gossipfl.sources.source import Source
 
 # A first answer waits for this many rounds, if they take at most these seconds.
@@ -115,6 +117,25 @@ class WithModel:
         self._naming = _Naming.of(source)
         self.targets = self._naming.own_targets
         self.spelling = self._reader.spelling
+
+    @property
+    def stores(self) -> list[ResultStore]:
+        """That of the lessons, and that of the results for times."""
+        return [] if self._late is None else [self._late.lessons, self._late.timed]
+
+    @property
+    def takes_new_readings(self) -> bool:
+        """Whether lessons keep the readings that the model lacks. See `rows_to_store`."""
+        return self._source.is_live and self._reader.rows_needed == 1
+
+    def describe_plainly(self) -> Document:
+        """The part of `Answerer.description` that needs no trained model."""
+        return {
+            "targets": [*self.targets],
+            "classes": [*self._naming.schema.classes],
+            "rows": self._reader.rows_needed,
+            "inputs": [describe_reading(name, "text") for name in self._reader.inputs],
+        }
 
     async def prepare(self, results: Sequence[Any] = ()) -> None:
         """Lessons are checked by the local definition, so that they keep its further columns."""

@@ -34,7 +34,7 @@ from gossipfl.sources.lessons.calls.copies import remove_from_copies
 from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path
 from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.sources.lessons.results.joining import Joined
-from gossipfl.sources.lessons.results.store import Overflow, open_lessons
+from gossipfl.sources.lessons.results.store import Overflow, ResultStore, open_lessons
 
 NO_MODEL: Final = "this device has no model yet: `gossipfl status` says why"
 # Seconds in which a definition comes from a neighbour, or from enough lessons.
@@ -45,6 +45,7 @@ class WithoutModel:
     """The first stage of an `Endpoint`. `WithModel` explains its members, and gets its stores."""
 
     has_classes = False
+    takes_new_readings = True
     time_zone = None
 
     def __init__(self, job: RunningJob, machine: str) -> None:
@@ -70,6 +71,13 @@ class WithoutModel:
         self._expected_s = trio.current_time() + DEFINITION_S
         self._labels: list[Cell] | None = None  # see `ResultStore.read_first_labels`
         self._first_value: Cell = None  # of the present call
+
+    @property
+    def stores(self) -> list[ResultStore]:
+        return [self.lessons, self._timed.store]
+
+    def describe_plainly(self) -> Document:
+        return {"targets": self.targets, "classes": [], "rows": 1, "inputs": []}
 
     async def prepare(self, results: Sequence[Any] = ()) -> None:
         """Precedes the reading of a call's requests.  results: those that give a true value."""

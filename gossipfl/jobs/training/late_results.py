@@ -64,6 +64,11 @@ class LateResults:
         return self._rows.open_results().lessons
 
     @property
+    def timed(self) -> "ResultStore":
+        """The same for the results for times."""
+        return self._rows.open_results().timed
+
+    @property
     def count(self) -> int:
         """The number of stored results."""
         return sum(store.tally.kept for store in self._rows.stores)
@@ -80,7 +85,7 @@ class LateResults:
 
     async def find_timed(self, since_s: float, until_s: float) -> list["Result"]:
         """The stored results for times within a stretch. Raises StateError."""
-        store = self._rows.open_results().timed
+        store = self.timed
         found: list[Result] = await self._context.run_blocking(store.find_within, since_s, until_s)
         return found
 

@@ -1,4 +1,8 @@
-"""The routes for programs: `/predict`, `/learn`, `/model`, and their description."""
+"""The routes for programs: `/predict`, `/learn`, `/model`, and their description.
+
+`/teaching` and `/undo` are only for the page. Both are posted, so they need its token, and the
+rights of `/learn`.
+"""
 
 import json
 from collections.abc import Awaitable, Callable
@@ -26,6 +30,8 @@ def call_routes(call: Call) -> Routes:
     return {
         ("POST", "/predict"): lambda request: respond("predict", request.body),
         ("POST", "/learn"): lambda request: respond("learn", request.body),
+        ("POST", "/teaching"): lambda request: respond("teaching", request.body),
+        ("POST", "/undo"): lambda request: respond("undo", request.body),
         ("GET", "/model"): lambda request: respond("describe", json.dumps(request.query).encode()),
         ("GET", "/openapi.json"): _show_description,
     }

@@ -33,7 +33,7 @@ CONNECTIONS_MAX: Final = 64
 # Seconds that a wrong password takes, so that guessing is slow.
 GUESS_S: Final = 1.0
 # The routes that need no particular agent.
-LASTING: Final = (*CALLS, "/model")
+LASTING: Final = (*CALLS, "/model", "/teaching", "/undo")
 NoteGuess = Callable[[str], None]
 _INTERRUPTED: Final = say(
     HTTPStatus.SERVICE_UNAVAILABLE, "the node is stopping, or loading a new model: try again"

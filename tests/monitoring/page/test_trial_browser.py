@@ -16,17 +16,18 @@ pytestmark = [
 ]
 
 FLOW = {"name": "flow", "kind": "number", "example": 4, "importance": 1}
-MODEL = {"rows": 1, "inputs": [FLOW], "targets": ["leak"], "classes": []}
+MODEL = {"rows": 1, "inputs": [FLOW], "targets": ["leak"], "classes": [], "has_classes": False}
+MODEL |= {"takes_lessons": True, "takes_new_readings": True, "note": "", "lessons": [], "count": 0}
 ANSWER = {"target": "leak", "class": "large", "probability": 0.35, "baseline": 0.5}
 ANSWER |= {"contributions": {"flow": 0.42}, "missing": [], "outside": ["flow"]}
 
 
 @asynccontextmanager
-async def trying(lessons, answer=lambda: ANSWER):
+async def trying(lessons, answer=lambda: ANSWER, model=MODEL):
     async def call(name, body):
         if name == "learn":
             lessons.append(json.loads(body))
-        return {"describe": MODEL, "predict": answer(), "learn": {"rows": 1}}[name]
+        return {"teaching": model, "predict": answer(), "learn": {"rows": 1}}[name]
 
     async with (
         serving(lambda server: Rooms().routes(server, calls=call_routes(call))) as (_, port),
@@ -63,7 +64,7 @@ async def test_a_typed_number_is_read_as_meant_or_refused_and_can_be_withdrawn()
 
         for text, number in {"0,002": 0.002, " -1.500": -1.5, "2e3": 2000, "0": 0}.items():
             await teach(tab, flow="3,5", leak=text)
-            await see(tab, "#teach", f"learns {number} for")
+            await see(tab, "#teach", f"Stored {number} for")
             assert lessons[-1]["readings"] == {"flow": 3.5}
             assert lessons[-1]["value"] == {"leak": number}
 
@@ -72,6 +73,17 @@ async def test_a_typed_number_is_read_as_meant_or_refused_and_can_be_withdrawn()
         *_, lesson, withdrawal = lessons
         assert lesson["id"].startswith("gossipfl-page-")
         assert withdrawal == {"id": lesson["id"], "machine": lesson["machine"], "withdraw": True}
+
+
+async def test_a_reading_of_texts_takes_a_new_one():
+    lessons = []
+    day = {"name": "day", "kind": "category", "values": ["work", "rest"], "example": "work"}
+    async with trying(lessons, model=MODEL | {"inputs": [day]}) as tab:
+        await tab.run("document.querySelector('#trial [name=day]').focus()")
+        await tab.press("End", 35)
+        await teach(tab, day="holiday", leak="2")
+        await see(tab, "#teach", "Stored 2")
+        assert lessons[-1]["readings"] == {"day": "holiday"}
 
 
 async def test_the_reasons_add_up_to_a_lowered_probability():

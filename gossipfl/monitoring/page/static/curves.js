@@ -178,7 +178,7 @@ export class Curves {
     if (!document.hidden && !this.isHeld && !this.isReading && time_s - this.readAt >= Math.min(pause_s, most_s)) this.advance();
   }
 
-  /** After a new label, the device needs some seconds to find the other stretches that its word fits. */
+  /** The device needs some seconds to follow a lesson, or to find the other stretches that a new label fits. */
   expectNews() {
     this.expectsUntil = performance.now() / 1000 + STUDY_S;
   }

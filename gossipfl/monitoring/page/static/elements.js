@@ -22,6 +22,13 @@ export function prose(text) {
   return text.split("`").map((part, place) => (place % 2 ? html("code", {}, part) : part));
 }
 
+/** Wraps the first items, and folds the rest away.  noun: what they are.  wrap: makes an element of items. */
+export function fold(items, noun, wrap, shownMax = 8) {
+  const rest = items.slice(shownMax);
+  if (rest.length < 2) return [wrap(items)];
+  return [wrap(items.slice(0, shownMax)), html("details", {}, html("summary", {}, `${rest.length} more ${noun}`), wrap(rest))];
+}
+
 export function find(id) {
   return document.getElementById(id);
 }

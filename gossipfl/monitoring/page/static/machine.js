@@ -32,6 +32,11 @@ export function showMachine(device, words, stretch) {
   shown?.show(device, words, stretch);
 }
 
+/** The rows of the machine have changed, although it has no newer one. */
+export function expectNews() {
+  shown?.curves?.expectNews();
+}
+
 /** Closes the form for labels. Returns whether it was open. */
 export function closeForm() {
   const isOpen = shown?.form.element.hidden === false;

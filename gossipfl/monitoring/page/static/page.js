@@ -7,12 +7,12 @@ import { find, html, prose, setText } from "./elements.js";
 import { showExchanges } from "./exchanges.js";
 import { showHeadline, showLoss } from "./headline.js";
 import { focusRow, showList } from "./list.js";
-import { closeForm, showMachine } from "./machine.js";
+import { closeForm, expectNews, showMachine } from "./machine.js";
 import { focusMachine, showMachines } from "./machines.js";
 import { showMesh } from "./mesh.js";
 import { offerOutflow } from "./outflow.js";
 import { showReward } from "./reward.js";
-import { get, offers } from "./server.js";
+import { get, offers, renew } from "./server.js";
 import { readTimeline, showTogether } from "./together.js";
 import { offerTrial } from "./trial.js";
 import { showReleases } from "./steering.js";
@@ -26,6 +26,10 @@ const TICK_MS = 10_000;
 // sends something every 15 s. Some proxies hold events back, such as that of Home Assistant up to 2026.2.
 const FIRST_EVENT_MS = 5_000;
 const NEXT_EVENT_MS = 25_000;
+// Milliseconds between two tries to connect again, and until the page reports a loss. A restart is usually quicker.
+const RETRY_MS = 1_000;
+const GRACE_MS = 8_000;
+const RECONNECTING = "reconnecting";
 const LOST = "not connected";
 // Each condition and its meaning, the worst first.
 const CONDITIONS = {
@@ -56,6 +60,8 @@ let wanted = "";
 let only = null;
 let stream = null;
 let patience = null;
+// The `performance.now()` since which the server has not answered, or null.
+let brokenAt = null;
 
 function receive(news) {
   setClock(news.now_s);
@@ -108,7 +114,7 @@ function show(isLater = false) {
   showTogether(members, ({ name }) => isUnfolded || !folded.has(name));
   showMachine(chosen, words, stretch);
   if (offers("answers")) showReward(members[0]);
-  offerTrial(chosen?.name ?? "");
+  offerTrial(chosen?.name ?? "", expectNews);
   // On a phone, the list of machines would hide what a link leads to.
   if (chosen && (stretch || isLinked) && find("device").getBoundingClientRect().top > innerHeight / 3) requestAnimationFrame(() => find("device").scrollIntoView());
   if (chosen) [stretch, isLinked] = [null, false];
@@ -198,8 +204,17 @@ function connect() {
   clearTimeout(patience);
   if (document.hidden) return;
   stream = new EventSource("events");
-  stream.onerror = () => tell(LOST);
+  let wasLive = false;
+  // Each new definition ends the stream. Only a request that fails shows that the server is away.
+  stream.onerror = ({ target }) => {
+    target.close();
+    if (!wasLive) return;
+    tell(RECONNECTING);
+    fetchAfter(RETRY_MS);
+  };
   stream.onmessage = ({ data }) => {
+    wasLive = true;
+    brokenAt = null;
     receive(JSON.parse(data));
     tell("live");
     fetchAfter(NEXT_EVENT_MS);
@@ -214,16 +229,28 @@ function fetchAfter(time) {
 
 async function fetchState() {
   const before = stream;
+  const askedAt = performance.now();
   const { found: news } = await get("fleet");
+  const isClosed = before?.readyState === EventSource.CLOSED;
+  if (news && isClosed) await renew();
   if (stream !== before || !stream) return;
-  if (news) receive(news);
-  tell(news ? "updated every 10 s" : LOST);
-  fetchAfter(TICK_MS);
+  if (!news) {
+    brokenAt ??= askedAt;
+    tell(performance.now() - brokenAt < GRACE_MS ? RECONNECTING : LOST);
+    fetchAfter(RETRY_MS);
+    return;
+  }
+  brokenAt = null;
+  receive(news);
+  tell("updated every 10 s");
+  if (isClosed) connect();
+  else fetchAfter(TICK_MS);
 }
 
 function tell(state) {
   setText(find("live"), state);
   find("live").classList.toggle("lost", state === LOST);
+  find("live").classList.toggle("reconnecting", state === RECONNECTING);
   document.body.classList.toggle("outdated", state === LOST);
   if (state === LOST) showLoss(heard_s);
 }

@@ -203,4 +203,4 @@ def unknown_value(lesson: Result, schema: Schema) -> Lack:
     if cell is None or not schema.classes:
         return Lack("its value is no number")
     label = cell if isinstance(cell, str) else label_text(cell)
-    return Lack(f"{label!r:.40} is a new class. {_ADDED}", label)
+    return Lack(f"{label[:40]!r} is a new class. {_ADDED}", label)
