@@ -58,7 +58,7 @@ def replay(
         log = GrowingLog(file, manifest.schema, file.format)
         for doubt in log.doubts:
             on_note(f"{file.machine}: {doubt}")
-        setup = Setup(manifest, log, place=place, sensitivity=sensitivity)
+        setup = Setup(manifest, log, place=place, sensitivity=sensitivity, is_restartable=False)
         predictor = task.open_predictor(setup)
         assert isinstance(predictor, AnomalyPredictor)
         machines.append(ReplayedMachine(file.machine, log, predictor, manifest.seed))

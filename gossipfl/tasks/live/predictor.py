@@ -56,6 +56,7 @@ class Setup:
     place: of the machine among those of the device.
     shares_predictions: whether other members may know the state of the machine.
     maintenance: returns the stretches whose rows must teach nothing. It can block.
+    is_restartable: whether a later run needs `Effects.kept`. A replay has none.
     """
 
     manifest: Manifest
@@ -68,6 +69,7 @@ class Setup:
     shares_predictions: bool = False
     sensitivity: Sensitivity = Factory(Sensitivity)
     maintenance: Callable[[], tuple[Stretch, ...]] = tuple
+    is_restartable: bool = True
 
 
 @define

@@ -24,6 +24,7 @@ from gossipfl.jobs.opening import open_job
 from gossipfl.lab.replay.request import replay_logs
 from gossipfl.lab.replay.zones import zone_of
 from gossipfl.runtime.observer import Observer
+from gossipfl.tasks.anomaly_detection.online.condition import Condition
 from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.spec import ModelSpec
 from tests.simulation import device as simulated
@@ -227,3 +228,9 @@ def test_a_mistake_gets_its_remedy(tmp_path, monkeypatch, arguments, said):
     write(Path("mixed.csv"), rows | {"time": rows["time"][::2].repeat(2)})
     with pytest.raises(GossipFLError, match=said):
         replay(*arguments.split())
+
+
+def test_a_replay_encodes_nothing_for_a_restart(tmp_path, monkeypatch):
+    monkeypatch.delattr(Condition, "encode")
+    (events,) = events_of(write(tmp_path / "a.csv", with_warm_water()))
+    assert events

@@ -69,6 +69,7 @@ class AnomalyPredictor(RowPredictor):
             sensitivity=setup.sensitivity,
         )
         thresholds.shares_hours = setup.shares_predictions
+        self._is_restartable = setup.is_restartable
         self._history = cast("Recent | None", None)  # the history of this look
         self._memory_s = (memory_days(self._schema.step_s) + 1) * DAY_S
         self._seen = 0
@@ -438,7 +439,8 @@ class AnomalyPredictor(RowPredictor):
         return ", ".join(self.condition.columns[place] for place in event.main_columns())
 
     def _keep(self, *, renews_rows: bool) -> None:
-        self.effects.kept[KEPT] = self.condition.encode()
+        if self._is_restartable:
+            self.effects.kept[KEPT] = self.condition.encode()
         self.effects.renews_rows |= renews_rows
 
 
