@@ -83,8 +83,9 @@ def find_baseline(
         weights = trials.weights(day, is_solar=bool(parts.month.is_solar[0]))
         values[pairs] = parts.seasonal + parts.components @ weights
         novelty[pairs], varied[own] = parts.novelty, parts.month.varied
-        window = _window(series, origins[own])
-        trend = Trend(np.where(window >= 0, series.values[np.maximum(window, 0)], np.nan))
+        span = _span(series, origins[own])
+        readings = np.where(span >= 0, series.values[np.maximum(span, 0)], np.nan)
+        trend = Trend(_months(readings, origins[own], series.per_day))
         # Clear days of spring also rise steadily, but each begins at 0.
         pairs = pairs[(trend.is_there & ~parts.month.is_solar)[places[pairs] - own.start]]
         if len(pairs):
@@ -93,10 +94,20 @@ def find_baseline(
     return Baseline(values, varied, novelty, trend_spread)
 
 
-def _window(series: Series, origins: IndexArray) -> IndexArray:
-    """i64[n, MONTH_DAYS, slots]: the slots up to each origin, negative before the first one."""
-    window = origins[:, None] + np.arange(1 - MONTH_DAYS * series.per_day, 1)
-    return window.reshape(len(origins), MONTH_DAYS, series.per_day)
+def _span(series: Series, origins: IndexArray) -> IndexArray:
+    """The slots in the months up to these ascending origins, negative before the first slot.
+
+    The month of a young series has only the days that it needs.
+    """
+    days = min(origins[-1] // series.per_day + 1, MONTH_DAYS)
+    return np.arange(origins[0] + 1 - days * series.per_day, origins[-1] + 1)
+
+
+def _months(values: Float64Array, origins: IndexArray, slots: int) -> Float64Array:
+    """f64[n, days, slots]: the month up to each origin, from a value for each slot of `_span`."""
+    starts = origins - origins[0]
+    windows = np.lib.stride_tricks.sliding_window_view(values, len(values) - starts[-1])
+    return np.asarray(windows[starts]).reshape(len(origins), -1, slots)
 
 
 def _by_day(
@@ -116,21 +127,20 @@ def find_parts(
 ) -> Parts:
     """For forecasts that begin on this day. Arguments as in `find_baseline`."""
     slots = series.per_day
-    window = _window(series, origins)
-    inside = np.maximum(window, 0)
-    trust = np.where(np.isfinite(series.values[inside]), 1.0, FILLED) * (window >= 0)
+    span = _span(series, origins)
+    inside = np.maximum(span, 0)
+    readings = series.filled[inside]
+    trust = np.where(np.isfinite(series.values[inside]), 1.0, FILLED) * (span >= 0)
     starts = series.first + origins + 1
     at = (places, leads % slots)
-    month = Month(series.filled[inside], trust, starts)
     effect, novelty = np.zeros((2, len(leads)))
     if series.known.shape[1]:
         response = fit_response(series, day * slots - series.first)
-        span = np.arange(inside.min(), inside.max() + 1)
-        earlier = response.effect(series.filled_known[span], series.first + span)
-        month = Month(month.days - earlier[inside - span[0]], trust, starts)
+        readings = readings - response.effect(series.filled_known[inside], series.first + inside)
         known = known_ahead(series, origins[places], leads)[0]
         effect = response.effect(known, starts[places] + leads)
         novelty = response.novelty(known)
+    month = Month(_months(readings, origins, slots), _months(trust, origins, slots), starts)
     recent = month.since_change()
     components = recent.components(places, leads) * month.unrest[places, None]
     return Parts(recent.seasonal[at] + effect, components, novelty, recent)

@@ -52,7 +52,7 @@ NAMES: Final = (
 
 @frozen(eq=False, slots=False)
 class Month:
-    """The MONTH_DAYS times 24 hours up to each of n origins.
+    """The MONTH_DAYS times 24 hours up to each of n origins, or fewer days of a young series.
 
     days: f64[n, days, slots], oldest first, without gaps. Slot 0 is the time after the origin.
     trust: f64[n, days, slots]: 1 for readings, FILLED for gaps, 0 before the series begins.
@@ -64,19 +64,24 @@ class Month:
     starts: IndexArray
 
     @cached_property
+    def _ages(self) -> Float64Array:
+        """f64[days]: 0 for the newest day."""
+        return np.arange(self.days.shape[1] - 1, -1, -1, dtype=np.float64)
+
+    @cached_property
     def seasonal(self) -> Float64Array:
         """f64[n, slots]: the seasonal baseline."""
-        return self.mean(self.days, FADING**_AGES * (_AGES < DAYS))
+        return self.mean(self.days, FADING**self._ages * (self._ages < DAYS))
 
     @cached_property
     def long(self) -> Float64Array:
         """f64[n, slots]: the same of all days."""
-        return self.mean(self.days, MONTH_FADING**_AGES)
+        return self.mean(self.days, MONTH_FADING**self._ages)
 
     @cached_property
     def varied(self) -> Float64Array:
         """f64[n, slots]: the mean distance from `long` that a further day would have."""
-        found = self.mean(np.abs(self.days - self.long[:, None]), SPREAD_FADING**_AGES)
+        found = self.mean(np.abs(self.days - self.long[:, None]), SPREAD_FADING**self._ages)
         # Days are nearer to their own mean than a new one is, above all if they are few.
         count = np.maximum(self.trust.sum(1), 2)
         return np.asarray(found * np.sqrt((count + 1) / (count - 1)))
@@ -86,7 +91,7 @@ class Month:
         """bool[n]: whether a sixth of each day is dark, and its brightest time almost never is."""
         size = np.abs(self.long)
         dark = DARK * size.max(1, keepdims=True)
-        lit = self.mean(np.abs(self.days) > dark[:, None], np.ones(MONTH_DAYS))
+        lit = self.mean(np.abs(self.days) > dark[:, None], np.ones_like(self._ages))
         at_noon = lit[np.arange(len(lit)), size.argmax(1)]
         return np.asarray(((size <= dark).mean(1) >= 1 / 6) & (at_noon > 0.85))
 
@@ -94,9 +99,9 @@ class Month:
     def unrest(self) -> Float64Array:
         """f64[n]: 1, or less after a calm week; see CALM."""
         week = self.mean(
-            np.abs(self.days - self.seasonal[:, None]), (_AGES < DAYS).astype(np.float64)
+            np.abs(self.days - self.seasonal[:, None]), (self._ages < DAYS).astype(np.float64)
         )
-        month = self.mean(np.abs(self.days - self.long[:, None]), np.ones(MONTH_DAYS))
+        month = self.mean(np.abs(self.days - self.long[:, None]), np.ones_like(self._ages))
         share = (week.mean(1) + TINY) / (CALM * month.mean(1) + TINY)
         return np.where(self.is_solar, 1.0, np.square(np.minimum(share, 1)))
 
@@ -104,10 +109,12 @@ class Month:
         """The same, in which days before a new level count little. Solar power has no new levels,
         only spells of weather.
         """
+        if len(self._ages) < DAYS + CHANGED_DAYS:
+            return self
         levels = self.days.mean(2)
         is_there = self.trust.min(2) > 0
         lasted = np.arange(CHANGED_DAYS, 2 * DAYS + 1)
-        is_new = lasted[:, None] > _AGES  # bool[candidates, days]
+        is_new = lasted[:, None] > self._ages  # bool[candidates, days]
         old = is_there[:, None] & ~is_new
         new = is_there[:, None] & is_new
         each = np.broadcast_to(levels[:, None], old.shape)
@@ -119,6 +126,8 @@ class Month:
         gap = CHANGED_GAP * np.sqrt(squares / np.maximum(count, 1))
         # Of less than a week, a long weekend would be a new level.
         has_changed = (count >= DAYS) & (np.maximum(above, below) > gap) & ~self.is_solar[:, None]
+        if not has_changed.any():
+            return self
         is_before = (has_changed[..., None] & old).any(1) & ~(has_changed[..., None] & new).any(1)
         return Month(
             self.days, self.trust * np.where(is_before, BEFORE_CHANGE, 1)[..., None], self.starts
@@ -159,9 +168,9 @@ class Month:
         slots = self.days.shape[2]
         same = leads % slots
         weekday = weekdays(self.starts[places] + leads, slots)[:, None]
-        earlier = (weekday - (leads // slots)[:, None] - 1 - _AGES) % 7
+        earlier = (weekday - (leads // slots)[:, None] - 1 - self._ages) % 7
         days = self.days[places, :, same]
-        trust = self.trust[places, :, same] * MONTH_FADING**_AGES
+        trust = self.trust[places, :, same] * MONTH_FADING**self._ages
         of_type, of_weekday = (
             np.average(days, axis=1, weights=trust * (is_like + OTHER_DAYS))
             for is_like in ((earlier >= 5) == (weekday >= 5), earlier == weekday)
@@ -181,24 +190,31 @@ class Month:
         sky, f64[n, slots]. The best days show the season with far less noise than the mean does.
         """
         sign = np.where(_level(self.long) < 0, -1.0, 1.0)  # some inverters count production so
-        days = np.where(self.trust > 0, self.days * sign[:, None], -np.inf)
+        is_there = self.trust[:, ::-1] > 0
+        days = np.where(is_there, self.days[:, ::-1] * sign[:, None], -np.inf)  # newest first
         skies = list[Float64Array]()
-        for end in range(MONTH_DAYS, CLEAR_DAYS - 1, -CLEAR_DAYS):
-            block = np.sort(days[:, end - CLEAR_DAYS : end], 1)
-            best = block[:, -2:].mean(1)
-            is_known = np.isfinite(block[:, CLEAR_DAYS // 2]).all(1, keepdims=True)
+        for end in range(CLEAR_DAYS, MONTH_DAYS + 1, CLEAR_DAYS):
+            block = slice(end - CLEAR_DAYS, end)
+            best = _mean_of_best_two(days[:, block])
+            is_known = (is_there[:, block].sum(1) > CLEAR_DAYS // 2).all(1, keepdims=True)
             skies.append(np.where(is_known, best, skies[-1] if skies else self.long * sign))
         new, middle, old = (_level(np.abs(sky)) for sky in skies)
         season = (new + TINY) / (0.5 * new + 0.3 * middle + 0.2 * old + TINY)
         return np.clip(season, 1 / SEASON_MAX, SEASON_MAX), skies[0] * sign
 
 
-_AGES: Final[Float64Array] = np.arange(MONTH_DAYS - 1, -1, -1, dtype=np.float64)
-
-
 def weekdays(slots: IndexArray, per_day: int) -> IndexArray:
     """0 for Monday to 6 for Sunday.  slots: their numbers since 1970, which began on a Thursday."""
     return (slots // per_day + 3) % 7
+
+
+def _mean_of_best_two(days: Float64Array) -> Float64Array:
+    """f64[n, slots], from f64[n, days, slots]. Sorting so many short runs would be slower."""
+    best, second = np.full((2, len(days), days.shape[2]), -np.inf)
+    for day in days.swapaxes(0, 1):
+        second = np.maximum(second, np.minimum(best, day))
+        best = np.maximum(best, day)
+    return np.asarray((best + second) / 2)
 
 
 def _level(day: Float64Array) -> Float64Array:

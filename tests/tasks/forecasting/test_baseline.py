@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from gossipfl.tasks.forecasting.baseline import history_days
+from gossipfl.tasks.forecasting.baseline import find_parts, history_days
 from gossipfl.tasks.forecasting.limits import possible_values
 from gossipfl.tasks.forecasting.outlook import Outlook, look_ahead, usable_origins
 from gossipfl.tasks.forecasting.series import Series
@@ -171,3 +171,12 @@ def test_only_a_quantity_that_changes_its_sign_is_forecast_to(
     readings: list[float], unit: str, limits: tuple[float, float]
 ) -> None:
     assert possible_values(np.array(readings), unit) == limits
+
+
+def test_the_month_of_a_young_series_has_only_its_days() -> None:
+    history = series(home(12))
+    day = MONDAY // 24 + 3
+    young = find_parts(history, day, np.array([80]), 0 * HOURS, HOURS)
+    beside_older = find_parts(history, day, np.array([80, 280]), 0 * HOURS, HOURS)
+    assert young.month.days.shape == (1, 4, 24)
+    np.testing.assert_allclose(young.components, beside_older.components, atol=1e-12)
