@@ -2,6 +2,7 @@
 
 The proposal of a model, training, alarms and the outline each read a file with their own settings,
 so they cannot share one table. They get copies of the same columns instead; see `text/reuse.py`.
+The examples of forecasts take longer than parsing, so they are kept too; see `make_pairs_once`.
 """
 
 from collections.abc import Iterator
