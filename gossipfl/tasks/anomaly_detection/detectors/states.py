@@ -464,12 +464,22 @@ def lasting(distances: Float64Array, readings: Float32Array) -> Float64Array:
     return found
 
 
+def _median(windows: Float64Array) -> Float64Array:
+    """Along the first axis, of odd length. Sorting so many short runs would be slower."""
+    highest = list(np.full_like(windows[: len(windows) // 2 + 1], -np.inf))
+    for values in windows:
+        for rank, kept in enumerate(highest):
+            highest[rank] = np.maximum(kept, values)
+            values = np.minimum(kept, values)
+    return np.asarray(highest[-1])
+
+
 def _lasting(distances: Float64Array, readings: Float32Array) -> Float64Array:
     known = np.where(np.isnan(readings[:, None, : distances.shape[2]]), np.nan, distances)
     padded = np.concatenate([np.zeros((SPAN - 1, *distances.shape[1:])), known])
-    windows = np.lib.stride_tricks.sliding_window_view(padded, SPAN, axis=0)
-    windows = np.where(np.isnan(windows), distances[..., None] / 2, windows)
-    middle = np.sort(windows, axis=-1)[..., SPAN // 2, None]
-    mean = np.clip(windows, middle - TRIM, middle + TRIM).mean(axis=-1)
+    windows = np.stack([padded[first : first + len(known)] for first in range(SPAN)])
+    np.copyto(windows, distances / 2, where=np.isnan(windows))
+    middle = _median(windows)
+    mean = np.clip(windows, middle - TRIM, middle + TRIM).mean(axis=0)
     found: Float64Array = np.nan_to_num(np.minimum(np.abs(mean), np.abs(known) + LAG))
     return found
