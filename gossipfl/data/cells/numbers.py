@@ -48,7 +48,7 @@ _GROUPS: Final = {
 }
 _UNSURE: Final = re.compile(r"\s*[-+−]?[1-9]\d{0,2}([.,])\d{3}\s*")
 _MISSING_AS_WRITTEN: Final = {
-    spelling(word)
+    spelling(word): math.nan
     for word in MISSING_NUMBERS
     for spelling in (str.lower, str.upper, str.title, str.capitalize)
 }
@@ -212,7 +212,7 @@ class NumberParser:
     example: str = ""
     bare: str = ""
     # Values of cells that `float` rejects or misinterprets.
-    _meant: dict[str, float] = field(factory=lambda: dict.fromkeys(_MISSING_AS_WRITTEN, math.nan))
+    _meant: dict[str, float] = field(factory=_MISSING_AS_WRITTEN.copy)
     _odd_words: set[str] = field(factory=set)
 
     def parse(self, cells: Sequence[str]) -> NDArray[np.float64]:
@@ -239,7 +239,7 @@ class NumberParser:
                 self._learn_next(cells, plain)
             else:
                 self.odd += sum(map(cells.count, self._odd_words))
-                values[~(np.abs(values) <= FLOAT32_MAX)] = math.nan
+                values[np.abs(values) > FLOAT32_MAX] = math.nan
                 return values
         return self._parse_singly(cells)
 

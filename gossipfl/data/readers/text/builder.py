@@ -1,7 +1,8 @@
 """Builds the columns of a table from blocks of lines.
 
 A block is split into columns, and each column is converted as a whole. Only the lines and cells
-that are odd go through the rules for single ones.
+that are odd go through the rules for single ones. A very small block, such as a streamed row, is
+not searched for them: all its lines and cells count as odd.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,7 +26,7 @@ from gossipfl.data.readers.text.collectors import (
     Times,
     Words,
 )
-from gossipfl.data.readers.text.grids import Grid, TextGrid
+from gossipfl.data.readers.text.grids import Grid, ListGrid, TextGrid
 from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.readers.text.objects import ObjectGrid
 from gossipfl.data.readers.text.remarks import is_remark
@@ -39,6 +40,8 @@ Kind = Literal["numbers", "counts", "times", "words"]
 # Up to this share of rows with another width are accidents of a logger. Beyond it, the layout is
 # wrong.
 BROKEN_SHARE: Final = 0.1
+# The search for odd lines and cells takes as long as the rules for this many single cells.
+SEARCHED_MIN: Final = 256
 
 
 @attrs.frozen
@@ -135,7 +138,10 @@ class Builder:
 
     def add_rows(self, numbers: Sequence[int], rows: Sequence[Cells]) -> None:
         """Add rows of any width, with their line numbers."""
-        self._add_split(Rows.of(numbers, rows), may_have_headers=False)
+        if sum(map(len, rows)) < SEARCHED_MIN:
+            self._add_unsearched(np.array(numbers, np.int64), rows)
+        else:
+            self._add_split(Rows.of(numbers, rows), may_have_headers=False)
 
     def add_columns(self, numbers: NDArray[np.int64], columns: Iterable[Any]) -> None:
         """Add the cells of each wanted column, as texts or as numbers f64[n]."""
@@ -146,10 +152,16 @@ class Builder:
 
     def _add_split(self, rows: Rows, *, may_have_headers: bool) -> None:
         screen = self._screen
+        if len(rows.cells) < SEARCHED_MIN:
+            lists = rows.tolist()
+            if may_have_headers:
+                screen.check_headers(lists)
+            self._add_unsearched(rows.lines, lists)
+            return
         columns = rows.columns(self._layout.width)
         is_suspect = screen.suspects(rows, columns)
         if may_have_headers:
-            screen.check_headers(rows, is_suspect)
+            screen.check_headers(screen.near_headers(rows, is_suspect))
         are_full = (rows.widths == self._layout.width).all()
         if are_full and screen.are_regular(rows.lists(np.flatnonzero(is_suspect))):
             is_suspect[:] = False
@@ -157,6 +169,11 @@ class Builder:
             is_suspect |= screen.may_be_remarks(columns)
         suspects = rows.lists(np.flatnonzero(is_suspect))
         self._add_grid(rows.lines, TextGrid(columns), is_suspect, suspects)
+
+    def _add_unsearched(self, numbers: IndexArray, rows: Sequence[Cells]) -> None:
+        is_regular = self._screen.are_regular(rows)
+        is_suspect = np.full(len(rows), not is_regular)
+        self._add_grid(numbers, ListGrid(rows), is_suspect, () if is_regular else rows)
 
     def add_objects(self, numbers: Sequence[int], grid: ObjectGrid) -> None:
         """Add JSON objects, with their line numbers."""
@@ -175,7 +192,7 @@ class Builder:
         """
         is_kept = ~is_suspect
         previous = -1
-        for place, cells in zip(np.flatnonzero(is_suspect).tolist(), suspects, strict=True):
+        for place, cells in zip(is_suspect.nonzero()[0].tolist(), suspects, strict=True):
             if place > previous + 1:  # there are rows between them
                 self._behind = 0
             previous = place
@@ -184,10 +201,12 @@ class Builder:
                 self._behind = 0
         if len(numbers) > previous + 1:
             self._behind = 0
-        is_kept &= self._layout.where.keeps_all(grid.texts, len(numbers))
-        if not is_kept.any():
+        if self._layout.where:
+            is_kept &= self._layout.where.keeps_all(grid.texts, len(numbers))
+        kept = np.count_nonzero(is_kept)
+        if not kept:
             return
-        if not is_kept.all():
+        if kept < len(numbers):
             numbers = numbers[is_kept]
             grid = grid.take(is_kept)
         self._note_lines(numbers)
@@ -204,7 +223,8 @@ class Builder:
         has_reading = (np.abs(values) > 0).any(axis=1)
         is_first_reading = has_reading & ~self._has_reading
         self._has_reading |= has_reading
-        for index in np.flatnonzero(is_odd.any(axis=1) | is_first_reading | ~self._is_direct):
+        needs_collector = is_odd.any(axis=1) | is_first_reading | ~self._is_direct
+        for index in needs_collector.nonzero()[0].tolist():
             place, collector = self._numerical[index]
             parsed = PlainColumn(grid, place, decimal, values[index], is_odd[index])
             self._put(collector, parsed, rows)

@@ -16,6 +16,7 @@ from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.numbers import (
     FIRST_CELLS,
     FLOAT32_MAX,
+    OFFSET_MIN,
     OTHER_MARK,
     Decimal,
     NumberParser,
@@ -56,11 +57,12 @@ class PlainColumn:
 
     def completed(self, parser: NumberParser) -> Float64Array:
         """The numbers of all cells."""
-        if parser.decimal != self.decimal:
+        odd = np.count_nonzero(self.is_odd)
+        if parser.decimal != self.decimal or odd == len(self.is_odd):
             return parser.parse(self.texts())
         if not parser.bare:
             parser.find_bare(self.texts(FIRST_CELLS))
-        if self.is_odd.any():
+        if odd:
             rows = np.flatnonzero(self.is_odd)
             self.values[rows] = parser.parse(self.grid.texts(self.place, rows))
         return self.values
@@ -94,19 +96,22 @@ class Numbers:
         if isinstance(cells, np.ndarray):
             block = cells
         elif isinstance(cells, PlainColumn):
-            may_have_commas = cells.decimal == "," or cells.is_odd.any()
+            may_have_commas = cells.decimal == "," or np.count_nonzero(cells.is_odd)
             if self.whole or (self.is_new and may_have_commas):
                 self._find_decimal(cells.texts())
             block = cells.completed(self.parser)
         else:
             self._find_decimal(cells)
             block = self.parser.parse(cells)
-        if self.offset is None and np.isfinite(block).any():
+        # Most blocks need neither an offset nor a limit.
+        is_small = np.count_nonzero(np.abs(block) <= OFFSET_MIN) == len(block) > 0
+        if self.offset is None and (is_small or np.isfinite(block).any()):
             self.is_unit_usual = bool(self.parser.unit) and _have_units(cells, block)
-            self.offset = find_offset(block)
-        block = np.where(np.abs(block) <= FLOAT32_MAX, block - (self.offset or 0.0), math.nan)
+            self.offset = 0.0 if is_small else find_offset(block)
+        if self.offset or not is_small:
+            block = np.where(np.abs(block) <= FLOAT32_MAX, block - (self.offset or 0.0), math.nan)
         if lane is None:
-            self.blocks.append(block if self.exact else block.astype(np.float32))
+            self.blocks.append(block.astype(np.float64 if self.exact else np.float32))  # a copy
         else:
             lane[:] = block
 

@@ -5,9 +5,11 @@ single lines, and are too slow for all others.
 """
 
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
 from gossipfl.data.cells.text_array import PADDING, Places, TextArray, are_digits, byte_set
@@ -26,11 +28,18 @@ class Screen:
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
-        names = [name for name in layout.names if name and len(layout.names) <= NAMES_MAX]
-        self._titles = frozenset([*names, *(f" {name}" for name in names)])
-        words = {*names, layout.names[-1]} - {""}
-        self._names = np.array([word.encode(errors="replace")[:PADDING] for word in words], "S")
-        self._initials = byte_set(b" " + b"".join(name[:1] for name in self._names))
+        self._names = [name for name in layout.names if name and len(layout.names) <= NAMES_MAX]
+        self._titles = frozenset([*self._names, *(f" {name}" for name in self._names)])
+
+    @cached_property
+    def _encoded_names(self) -> NDArray[np.bytes_]:
+        """Sorted."""
+        words = {*self._names, self._layout.names[-1]} - {""}
+        return np.sort(np.array([word.encode(errors="replace")[:PADDING] for word in words], "S"))
+
+    @cached_property
+    def _initials(self) -> Mask:
+        return byte_set(b" " + b"".join(name[:1] for name in self._encoded_names))
 
     def suspects(self, rows: Rows, columns: TextArray) -> Mask:
         """Which rows need a closer look.  columns: of the same rows."""
@@ -55,11 +64,11 @@ class Screen:
     def _find_names(self, cells: TextArray) -> Places:
         """The indices of the cells that have the name of a column."""
         places = np.flatnonzero(self._initials.take(cells.byte(0)))
-        if not (places.size and self._names.size):
+        names = self._encoded_names
+        if not (places.size and names.size):
             return places
-        width = self._names.itemsize
+        width = names.itemsize
         found = cells[places].stripped().padded(width).view(f"S{width}")[:, 0]
-        names = np.sort(self._names)
         is_name: Mask = names.take(np.searchsorted(names, found), mode="clip") == found
         return places[is_name]
 
@@ -80,18 +89,26 @@ class Screen:
             return False
         return all(map(any, rows)) and not any(cells[-1] == name for cells in rows)
 
-    def check_headers(self, rows: Rows, is_suspect: Mask) -> None:
+    def near_headers(self, rows: Rows, is_suspect: Mask) -> list[Cells]:
+        """The lines of a block that `check_headers` needs."""
+        is_near = np.arange(len(rows)) == 0
+        if self._have_titles(rows.lists(np.flatnonzero(is_suspect))):
+            # A line of units stands above or below the names.
+            is_near |= is_suspect | np.roll(is_suspect, 1) | np.roll(is_suspect, -1)
+        return rows.lists(np.flatnonzero(is_near))
+
+    def _have_titles(self, rows: Sequence[Cells]) -> bool:
+        return not all(map(self._titles.isdisjoint, rows))
+
+    def check_headers(self, rows: Sequence[Cells]) -> None:
         """Raises HeaderChanged if a line names the columns in another way, or has other units."""
         names = self._layout.names
         units = self._layout.units
-        has_titles = not all(map(self._titles.isdisjoint, rows.lists(np.flatnonzero(is_suspect))))
+        has_titles = self._have_titles(rows)
         # A repeated header can have ended the previous block.
         may_have_units = bool(units)
-        is_near = np.arange(len(rows)) == 0
-        if has_titles:  # a line of units stands above or below the names
-            is_near |= is_suspect | np.roll(is_suspect, 1) | np.roll(is_suspect, -1)
         above: Cells = []
-        for cells in rows.lists(np.flatnonzero(is_near)):
+        for cells in rows if has_titles else rows[:1]:
             found = names_in(cells, names) if has_titles else ()
             if found not in ((), names):
                 raise HeaderChanged

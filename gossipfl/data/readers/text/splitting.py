@@ -2,7 +2,7 @@
 
 import csv
 from collections.abc import Iterator, Sequence
-from itertools import chain, islice
+from itertools import chain, islice, pairwise
 from typing import Final
 
 import numpy as np
@@ -45,12 +45,17 @@ class Rows:
         widths[1:] -= self.ends[:-1]
         return widths
 
+    def tolist(self) -> list[Cells]:
+        cells = self.cells.tolist()
+        return [cells[start:end] for start, end in pairwise([0, *self.ends.tolist()])]
+
     def lists(self, places: Places) -> list[Cells]:
         """The cells of some rows."""
         widths = self.widths[places]
-        indices = np.repeat(self.ends[places] - np.cumsum(widths), widths)
-        cells = iter(self.cells[indices + np.arange(len(indices))].tolist())
-        return [[*islice(cells, width)] for width in widths.tolist()]
+        ends = np.cumsum(widths)
+        indices = np.repeat(self.ends[places] - ends, widths)
+        cells = self.cells[indices + np.arange(len(indices))]
+        return Rows(cells, ends, self.lines[places]).tolist()
 
     def columns(self, width: int) -> TextArray:
         """[width, n]. Longer rows are cut, and shorter ones get empty cells."""

@@ -8,17 +8,35 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.numbers import NumberParser
 from gossipfl.data.readers.selection import Selection
+from gossipfl.data.readers.text import builder, grids
+from gossipfl.data.readers.text.builder import Builder, Wanted
 from gossipfl.data.readers.text.layout import Layout, split_plainly
 from gossipfl.data.readers.text.reader import read_text
 from gossipfl.data.readers.text.records import find_reader
+from gossipfl.data.readers.text.screening import Screen
+from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.readers.text.splitting import Rows, StrayQuote, split_block
+from gossipfl.errors import DataError
 
 CELLS = st.sampled_from(
     ["", "1", " 2 ", "ä", '"a"', ' "a,b"', '""', '"a""b"', '5"', '"', "\t", "\0"]
 )
 LINES = st.lists(st.lists(CELLS, max_size=4).map(lambda row: ",".join(row) + "\n"), min_size=1)
+
+READINGS = st.sampled_from(["", "0", "1.5", " -2 ", "1e3", "7 kW", "NA", "ERR", "5000000.25"])
+LOG_LINES = st.one_of(
+    st.tuples(READINGS, st.sampled_from(["eco", ""]), READINGS).map(",".join),
+    st.sampled_from(["", ",,", "flow,mode,power", "power,mode,flow", "restart", "1,eco,2,", "1,2"]),
+)
+
+
+def open_builder():
+    layout = Layout(",", ("flow", "mode", "power"), 1, holds=("number", "", "number"))
+    wanted = [*map(Wanted, range(3), layout.names, ("numbers", "words", "numbers"))]
+    return Builder("log", layout, wanted, 1, DayFirst(), earlier=100)
 
 
 def split(lines, separator, *, quoted):
@@ -69,6 +87,35 @@ def test_only_odd_cells_and_lines_are_read_one_by_one(tmp_path, monkeypatch, row
     assert (table.column("flow").odd, table.column("flow").example) == (1, "ERR")
     assert table.column("power").values[-1] == 19_999 % 70 + 0.5
     assert table.column("spare").missing.all()
+
+
+@given(st.lists(st.lists(LOG_LINES, min_size=1, max_size=4), min_size=1, max_size=3))
+def test_small_blocks_give_the_same_table_without_a_search(blocks):
+    def build(searched_min):
+        table = open_builder()
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(builder, "SEARCHED_MIN", searched_min)
+            try:
+                for place, lines in enumerate(blocks):
+                    ended = [f"{line}\n" for line in lines]
+                    table.add_lines(ended, iter(()), 10 * place + 1, quoted=False)
+                columns, numbers, notes = table.finish(ended=True)
+            except (HeaderChanged, DataError) as error:
+                return repr(error)
+        cells = [(x.values.tobytes(), x.offset, x.unit, x.odd, x.words) for x in columns]
+        return cells, numbers.tolist(), notes
+
+    assert build(0) == build(8) == build(1000)
+
+
+def test_a_streamed_row_is_not_searched(monkeypatch):
+    monkeypatch.delattr(Screen, "suspects")
+    monkeypatch.delattr(grids, "plain_numbers")
+    table = open_builder()
+    table.add_rows([1], [["1.5", "eco", ""]])
+    table.add_lines(["2.5,eco,7\n"], iter(()), 2, quoted=False)
+    flow, _, power = table.finish(ended=True)[0]
+    np.testing.assert_array_equal([flow.values, power.values], [[1.5, 2.5], [np.nan, 7]])
 
 
 def test_a_stray_quote_does_not_repeat_the_parsing_of_its_block(tmp_path, monkeypatch):
