@@ -1,6 +1,6 @@
 """Makes the requests of calls from what programs have: rows, lists, columns and data frames."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from gossipfl.common.limits import CALL_BYTES_MAX
@@ -12,6 +12,9 @@ from gossipfl.jobs.calls.requests import wants_reasons
 from gossipfl.jobs.calls.values import as_json, as_mapping
 
 NO_IDS: Final = "id: a batch needs a list, with one for each request"
+# JSON is at most this many times as long as `_measure` says, apart from huge whole numbers, which
+# no lesson stores. An escaped character can take 12 bytes, and a float with its comma 25.
+ESCAPED_MAX: Final = 13
 
 
 def make_requests(key: str, content: Any, **fields: Any) -> Any:
@@ -61,30 +64,58 @@ def as_ids(given: Any, rows: Any) -> list[Any]:
     return [*map(as_json, names)]
 
 
-def split_requests(requests: list[Any]) -> Iterator[str]:
+def split_requests(requests: list[Any]) -> list[str]:
     """The JSON of batches within the limits of a call. Raises DataError."""
-    bodies: list[str] = []
-    size = 1
+    bodies = [*map(encode, requests)]
+    return [f"[{','.join(bodies[part])}]" for part in _split(requests, map(len, bodies))]
+
+
+def split_questions(requests: list[Any]) -> list[list[Any]]:
+    """Batches for the node's own process, where a question has no limit of bytes."""
+    return [requests[part] for part in _split(requests, [0] * len(requests))]
+
+
+def split_lessons(requests: list[Any]) -> list[list[Any]]:
+    """Batches for the node's own process.  requests: from `as_json`. Raises DataError."""
+    return [requests[part] for part in _split(requests, map(measure_lesson, requests))]
+
+
+def measure_lesson(request: Any) -> int:
+    """A lower bound for the length of its JSON. Raises DataError if that JSON is too long.
+
+    So a lesson can store as much as by every other way.
+    """
+    size = _measure(request)
+    return len(encode(request)) if size * ESCAPED_MAX > CALL_BYTES_MAX else size
+
+
+def _measure(value: Any) -> int:
+    if type(value) is str:
+        return len(value)
+    if type(value) is list:
+        return len("0,") * len(value) + sum(map(_measure, value))
+    if type(value) is not dict:
+        return 0
+    parts = [part for part in value.values() if type(part) is not float]
+    return len('"":0,') * len(value) + sum(map(len, value)) + sum(map(_measure, parts))
+
+
+def _split(requests: list[Any], sizes: Iterable[int]) -> Iterator[slice]:
+    """The batches, at least one.  sizes: the bytes of each request."""
+    first = 0
+    total = 1
     explained = 0
-    for request in requests:
-        body = encode(request)
+    for place, (request, size) in enumerate(zip(requests, sizes, strict=True)):
         explains = wants_reasons(request)
-        is_full = len(bodies) == BATCH_MAX or explained + explains > EXPLAINED_MAX
-        if bodies and (is_full or size + len(body) + 1 > CALL_BYTES_MAX):
-            yield f"[{','.join(bodies)}]"
-            bodies = []
-            size = 1
+        is_full = place - first == BATCH_MAX or explained + explains > EXPLAINED_MAX
+        if place > first and (is_full or total + size + 1 > CALL_BYTES_MAX):
+            yield slice(first, place)
+            first = place
+            total = 1
             explained = 0
-        bodies.append(body)
-        size += len(body) + 1
+        total += size + 1
         explained += explains
-    yield f"[{','.join(bodies)}]"
-
-
-def split_questions(requests: list[Any]) -> Iterator[list[Any]]:
-    """Batches within the limits of a call that needs no JSON."""
-    most = EXPLAINED_MAX if any(map(wants_reasons, requests)) else BATCH_MAX
-    return (requests[first : first + most] for first in range(0, len(requests), most))
+    yield slice(first, None)
 
 
 def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
-from gossipfl.api.batches import split_questions, split_requests
+from gossipfl.api.batches import measure_lesson, split_lessons, split_questions, split_requests
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.client import call_by_socket, encode, in_turn, is_busy, unless_refused
-from gossipfl.jobs.calls.limits import BATCH_MAX, BURST_S, PUBLISH, THREADS_BURST_S
+from gossipfl.jobs.calls.limits import BURST_S, PUBLISH, THREADS_BURST_S
 from gossipfl.jobs.calls.values import as_json
 from gossipfl.node.listeners import Listeners
 from gossipfl.runtime.state.home import is_locked
@@ -29,23 +29,28 @@ OwnNode = tuple[Listeners, trio.lowlevel.TrioToken]
 
 def call(state: Path, own: OwnNode | None, name: str, document: object) -> Any:
     """The reply to a request, or to a list of any length. Raises DataError and StateError."""
-    if own is not None and name == "predict":
-        return _ask_requests(own, as_json(document))
-    send = partial(_call_other, state) if own is None else partial(_send_json, own)
-    if not isinstance(document, list):
-        return unless_refused(in_turn(partial(send, name, encode(document))))
-    replies = []
-    for body in [*split_requests(document)]:  # a request without JSON stops all of them
-        replies += unless_refused(in_turn(partial(send, name, body)))
-    return replies
+    if own is None:
+        send = partial(_call_other, state, name)
+        if isinstance(document, list):
+            return _join_replies(send, split_requests(document))
+        return send(encode(document))
+    document = as_json(document)  # a copy, because the node keeps parts of it
+    if name == "predict":
+        if isinstance(document, list):
+            return _join_replies(partial(_ask_own, own), split_questions(document))
+        return _ask_own(own, document)
+    if isinstance(document, list):
+        return _join_replies(partial(_call_own, own, name), split_lessons(document))
+    measure_lesson(document)
+    return _call_own(own, name, document)
 
 
 def ask_here(own: OwnNode, rows: Any, options: "Options") -> Any:
     """`Node.ask` in this thread. None if it needs `call`.  rows: from `as_rows`."""
     calls = own[0].present_calls()
-    is_batch = isinstance(rows, list)
-    if calls is None or (is_batch and len(rows) > BATCH_MAX):
+    if calls is None:
         return None
+    is_batch = isinstance(rows, list)
     batch = rows if is_batch else [rows]
     replies: Any = calls.answer_rows(batch, options, THREADS_BURST_S)
     if not isinstance(replies, list):
@@ -66,22 +71,20 @@ def find_published(own: OwnNode, task: Any, machine: Any) -> "Published | None":
 
     if (published := find()) is not None:
         return published
-    _call_own(own, PUBLISH, {"task": task or "", "machine": machine or ""})
+    _send_own(own, PUBLISH, {"task": task or "", "machine": machine or ""})
     return find()
 
 
-def _ask_requests(own: OwnNode, document: Any) -> Any:
-    if not isinstance(document, list):
-        return _ask_batch(own, document)
-    return [reply for batch in split_questions(document) for reply in _ask_batch(own, batch)]
+def _join_replies(send: Callable[[Any], Any], batches: list[Any]) -> list[Any]:
+    return [reply for batch in batches for reply in send(batch)]
 
 
-def _ask_batch(own: OwnNode, document: Any) -> Any:
+def _ask_own(own: OwnNode, document: Any) -> Any:
     calls = own[0].present_calls()
     reply = None if calls is None else calls.answer_requests(document, THREADS_BURST_S)
     if calls is not None and is_busy(reply):
         reply = _after_pause(partial(calls.answer_requests, document))
-    return unless_refused(reply or in_turn(partial(_call_own, own, "predict", document)))
+    return unless_refused(reply) if reply else _call_own(own, "predict", document)
 
 
 def _after_pause(answer: Callable[[float], Any]) -> Any:
@@ -90,16 +93,15 @@ def _after_pause(answer: Callable[[float], Any]) -> Any:
     return unless_refused(in_turn(partial(answer, BURST_S)))
 
 
-def _send_json(own: OwnNode, name: str, body: str) -> Any:
-    """The size of their JSON limits the lessons of one call, as by every other way."""
-    return _call_own(own, name, body.encode())
+def _call_own(own: OwnNode, name: str, document: object) -> Any:
+    return unless_refused(in_turn(partial(_send_own, own, name, document)))
 
 
-def _call_own(own: OwnNode, name: str, body: object) -> Any:
+def _send_own(own: OwnNode, name: str, document: object) -> Any:
     listeners, token = own
     replies = SimpleQueue[object]()
     try:
-        token.run_sync_soon(listeners.start_call, name, body, replies.put)
+        token.run_sync_soon(listeners.start_call, name, document, replies.put)
     except trio.RunFinishedError:
         raise StateError("this node has just stopped: start it again") from None
     return replies.get()
@@ -107,8 +109,9 @@ def _call_own(own: OwnNode, name: str, body: object) -> Any:
 
 def _call_other(state: Path, name: str, body: str) -> Any:
     try:
-        return call_by_socket(state, name, body)
+        reply = in_turn(partial(call_by_socket, state, name, body))
     except StateError:
         if is_locked(state):
             raise
         raise StateError(f"no node runs in {state}: call `start()` first") from None
+    return unless_refused(reply)

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 import numpy as np
 import pytest
 
-from gossipfl.api.batches import make_lessons, make_requests, split_requests
+from gossipfl.api.batches import make_lessons, make_requests, split_lessons, split_requests
 from gossipfl.common.limits import CALL_BYTES_MAX
+from gossipfl.errors import DataError
 from gossipfl.jobs.calls.client import encode
 
 ROWS = [{"air": 3.5, "setpoint": 21.0}, {"air": 4.5, "setpoint": 20.0}]
@@ -82,6 +83,16 @@ def test_an_index_of_times_is_the_time_of_each_row():
 def test_any_number_of_requests_is_split_at_the_limits_of_a_call(request_, count, sizes):
     batches = [*map(json.loads, split_requests([request_] * count))]
     assert batches == [[request_] * size for size in sizes]
+    assert split_lessons([request_] * count) == batches
+
+
+@pytest.mark.parametrize(
+    ("reading", "count"), [("x", 270_000), ("😀", 23_000), ([-1.2345678901234567e-100], 11_000)]
+)
+def test_a_lesson_without_json_has_the_limit_of_its_json(reading, count):
+    assert split_lessons([{"readings": {"a": reading * (count * 9 // 10)}}])
+    with pytest.raises(DataError, match="send less"):
+        split_lessons([{"readings": {"a": reading * count}}])
 
 
 def test_the_times_of_a_frame_of_values_are_no_target():

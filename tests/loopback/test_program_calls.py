@@ -45,6 +45,22 @@ def test_nested_rows_with_dates_and_ids_teach_and_any_number_is_answered(node):
     assert [answer["value"] for answer in answers] == pytest.approx(wanted, abs=1)
 
 
+def test_a_lesson_in_the_own_process_is_a_copy_without_json(own, monkeypatch):
+    bodies = []
+    call = Listeners.start_call
+    monkeypatch.setattr(Listeners, "start_call", lambda *x: bodies.append(x[2]) or call(*x))
+    row = room(2)
+    assert own.learn(row, id="copied") == {"id": "copied", "rows": 1}
+    row["weather"].clear()
+    assert bodies == [{"value": room(2) | {"day": "2026-01-01"}, "id": "copied"}]
+
+
+def test_a_lesson_has_the_same_limit_in_each_process(node):
+    with pytest.raises(gossipfl.DataError, match="send less"):
+        node.learn(room(2) | {"note": "x" * 300_000})
+    assert node.learn([], readings=[]) == []
+
+
 def test_calls_leave_the_wake_ups_of_signals_alone(node, monkeypatch):
     taken = []
     monkeypatch.setattr(signal, "set_wakeup_fd", lambda *given, **_: taken.append(given) or -1)

@@ -8,7 +8,7 @@ from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
-from gossipfl.jobs.calls.limits import RATE_MAX, THREADS_BURST_S
+from gossipfl.jobs.calls.limits import BURST_S, RATE_MAX, THREADS_BURST_S
 from gossipfl.jobs.calls.published import FRESH_S, LASTS_S
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.learning.quick.outlook import LASTING
@@ -122,6 +122,20 @@ async def test_a_thread_that_asks_without_a_pause_leaves_room_for_batches(
         assert (await ask(hall, EVENING))["value"] == USUAL
         replies = await call(hall, "learn", days(rng, 10))
         assert replies == [{"rows": 1}] * 50
+
+
+async def test_only_lists_from_outside_count_with_each_request(autojump_clock, cluster, later, rng):
+    async with thermostat(cluster, days(rng, 40)) as hall:
+        await ask(hall, EVENING)
+        calls = hall.agent.parts.calls.built
+        options = 90, False, None, None, "", ""
+        replies = calls.answer_rows([EVENING] * (RATE_MAX + 1), options, THREADS_BURST_S)
+        assert replies[-1]["value"] == USUAL
+        requests = [{"readings": EVENING}] * 1000
+        calls._load.admit(RATE_MAX - 100)
+        assert (await call(hall, "predict", requests))["status"] == 429
+        assert calls.answer_requests(requests, BURST_S)[-1]["value"] == USUAL
+        assert await hall.agent.call("learn", days(rng, 40)) == [{"rows": 1}] * 200
 
 
 async def test_it_follows_the_trial_of_a_release_between_rounds(

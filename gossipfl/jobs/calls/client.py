@@ -1,4 +1,4 @@
-"""Calls a running node from a program's thread: in its process, or through its status socket."""
+"""Calls a running node from a program's thread, through its status socket."""
 
 import json
 import time

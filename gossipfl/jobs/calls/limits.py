@@ -9,7 +9,8 @@ BATCH_MAX: Final = 1000
 EXPLAINED_MAX: Final = 16  # in one batch
 # Characters of an id, a name or a text.
 TEXT_MAX: Final = 128
-# Requests a second, of all callers together. Each of a batch counts.
+# Requests a second, of all callers together. Each of a batch counts, unless that comes from the
+# node's own process.
 RATE_MAX: Final = 20_000
 # Seconds of requests that a burst can have. Answers in callers' threads leave room for batches.
 BURST_S: Final = 1.0

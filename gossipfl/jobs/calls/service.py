@@ -15,6 +15,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.calls.endpoint import Endpoint
 from gossipfl.jobs.calls.limits import (
+    BATCH_MAX,
     BURST_S,
     PUBLISH,
     QUEUED_MAX,
@@ -144,10 +145,10 @@ class Calls:
                 times_s = [read_time(stated, "time", answerer.reader.zone)] * len(rows)
             except DataError:  # each row has its own, or gets a refusal
                 return None
-        if names is not None and not (len(names) == len(rows) and all(map(is_id, names))):
+        if names is not None and not _are_ids_of_batch(names, rows):
             return None
         try:
-            self._load.admit(len(rows), burst_s)
+            self._load.admit(1, burst_s)
         except Refusal as refusal:
             return refusal.reply()
         replies = answerer.answer_rows(rows, level, explains, now_s, times_s)
@@ -159,7 +160,7 @@ class Calls:
             if "error" not in replies[place]:
                 requests.append({"readings": as_json(rows[place]), "id": name, **stated})
         if requests and not published.offer_ids(requests, now_s):
-            self._load.admit(-len(rows), math.inf)  # `call` counts them
+            self._load.admit(-1, math.inf)  # `call` counts it
             return None
         if not self._was_asked.is_set():
             with suppress(trio.RunFinishedError):
@@ -167,7 +168,10 @@ class Calls:
         return published.complete(replies, now_s)
 
     def answer_requests(self, document: Any, burst_s: float) -> Reply | None:
-        """The same for the document of a "predict" without ids, for one task and one machine."""
+        """The same for the document of a "predict" without ids, for one task and one machine.
+
+        Only the node's own process may pass a list.
+        """
         requests = document if isinstance(document, list) else [document]
         try:
             addresses = {*map(read_address, requests)}
@@ -179,7 +183,7 @@ class Calls:
         if (published := self.find_published(*addresses.pop(), now_s)) is None:
             return None
         try:
-            self._load.admit(len(requests), burst_s)
+            self._load.admit(1, burst_s)
         except Refusal as refusal:
             return refusal.reply()
         answers = published.answerer.answer(requests, now_s)
@@ -190,7 +194,8 @@ class Calls:
         """The reply to "predict", "learn" or "describe". A refusal is a reply too.
 
         The page also calls "teaching" and "undo": see `Endpoint.describe_teaching`.
-        body: bytes of JSON, or what they would give. The call PUBLISH takes a task and a machine.
+        body: bytes of JSON. The node's own process passes what they would give, and its list counts
+            as one request for the load. The call PUBLISH takes a task and a machine.
         """
         document = None
         try:
@@ -203,7 +208,7 @@ class Calls:
             if is_short and (reply := self.answer_requests(document, BURST_S)):
                 return reply
             requests = split_batch(document)
-            self._load.admit(len(requests))
+            self._load.admit(len(requests) if isinstance(body, bytes) else 1)
             replies = await self._calls[name](requests)
         except Refusal as refusal:
             return refusal.reply(document)
@@ -352,3 +357,8 @@ class Calls:
             known = first_names([*jobs], 8) or "none with a target"
             raise Refusal("task", f"this device runs {known}", HTTPStatus.NOT_FOUND)
         return jobs[name]
+
+
+def _are_ids_of_batch(names: list[Any], rows: list[Any]) -> bool:
+    """The node's thread reads the ids of a batch without a pause, so their number has a limit."""
+    return len(names) == len(rows) <= BATCH_MAX and all(map(is_id, names))
