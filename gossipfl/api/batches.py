@@ -58,8 +58,9 @@ def make_lessons(value: Any, readings: Any, **fields: Any) -> Any:
 
 def as_ids(given: Any, rows: Any) -> list[Any]:
     """The ids of one request or of a batch, in the form of JSON.  rows: from `as_rows`."""
-    names = _as_column(given) if isinstance(rows, list) else [given]
-    if names is None:
+    if not isinstance(rows, list):
+        return [as_json(given)]
+    if (names := _as_column(given)) is None:
         raise DataError(NO_IDS)
     return [*map(as_json, names)]
 

@@ -61,6 +61,11 @@ def test_a_lesson_has_the_same_limit_in_each_process(node):
     assert node.learn([], readings=[]) == []
 
 
+async def test_a_question_in_trio_is_refused_because_it_can_block(own):
+    with pytest.raises(gossipfl.StateError, match="this call blocks"):
+        own.ask(room(0))
+
+
 def test_calls_leave_the_wake_ups_of_signals_alone(node, monkeypatch):
     taken = []
     monkeypatch.setattr(signal, "set_wakeup_fd", lambda *given, **_: taken.append(given) or -1)

@@ -107,16 +107,18 @@ def mark_of(lesson: Result) -> Mark:
 
 def as_meant(cell: Cell) -> Cell:
     """The number that a model can read in a text, None for a missing reading, or else the cell."""
-    if not isinstance(cell, str):
-        return cell
-    try:
-        number = float(unquoted(cell))
-    except ValueError:
-        return _read_word(cell)
-    return number if abs(number) <= NUMBER_MAX else None
+    return _read_text(cell) if isinstance(cell, str) else cell
 
 
 @lru_cache(maxsize=WORDS_KEPT)
+def _read_text(text: str) -> Cell:
+    try:
+        number = float(unquoted(text))
+    except ValueError:
+        return _read_word(text)
+    return number if abs(number) <= NUMBER_MAX else None
+
+
 def _read_word(text: str) -> Cell:
     """Stored lessons are read like a file, which can have decimal commas and units."""
     word = name_key(text)

@@ -140,8 +140,9 @@ class Answerer:
 
     def _assess(self, examples: Examples, level: float) -> list[RowAssessment]:
         """NumPy takes other models, and the rows whose numbers near the limit of float32."""
-        found: list[Any] = [None] * len(examples.inputs)
-        if self.assessor is not None:
+        if self.assessor is None:
+            found: list[Any] = [None] * len(examples.inputs)
+        else:
             found = self.assessor.assess(examples.inputs, examples.states, level)
         if all(found):
             return found

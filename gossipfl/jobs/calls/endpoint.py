@@ -4,7 +4,7 @@ It reads the requests, keeps their ids, and writes the replies. What depends on 
 its stage: `WithoutModel` until the first definition, and then `WithModel`.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from http import HTTPStatus
@@ -130,11 +130,11 @@ class Endpoint:
         self, reader: Reader, jump: tuple[int, int], now_s: float, request: Document
     ) -> Asked:
         question = read_question(request, reader.zone)
-        inputs = reader.check(question, now_s)
+        read_inputs = partial(reader.check, question, now_s)
         try:
-            return self._to_keep(question, inputs, reader.spelling, now_s, jump)
+            return self._to_keep(question, read_inputs, reader.spelling, now_s, jump)
         except Refusal:  # it has been answered, so the model's own inputs are valid
-            return Asked(inputs, now_s, reader.spelling, question.time_s)
+            return Asked(read_inputs(), now_s, reader.spelling, question.time_s)
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
@@ -161,7 +161,8 @@ class Endpoint:
             if question is not None and question.id is not None:
                 try:
                     inputs = reader.check(question, now_s)
-                    named.append((reply, self._to_keep(question, inputs, reader.spelling, now_s)))
+                    asked = self._to_keep(question, inputs.copy, reader.spelling, now_s)
+                    named.append((reply, asked))
                 except Refusal as refusal:
                     replies[-1] = refusal.reply(reply)
         if named and self._ids is not None:
@@ -184,7 +185,7 @@ class Endpoint:
                 question = read_question(request, stage.given.zone)
                 inputs = stage.read_inputs(question, now_s)
                 if question.id is not None:
-                    asked = self._to_keep(question, inputs, stage.spelling, now_s)
+                    asked = self._to_keep(question, inputs.copy, stage.spelling, now_s)
             except Refusal as refusal:
                 replies.append(refusal.reply(request))
                 continue
@@ -203,14 +204,17 @@ class Endpoint:
     def _to_keep(
         self,
         question: Question,
-        inputs: list[Row],
+        read_inputs: Callable[[], list[Row]],
         spelling: str,
         now_s: float,
         jump: tuple[int, int] | None = None,
     ) -> Asked:
-        """jump: see `NodeStart.find_jump`. Default: the present one."""
+        """read_inputs: gives the readings that the model takes, if those are needed.
+
+        jump: see `NodeStart.find_jump`. Default: the present one.
+        """
         stage = self._stage
-        rows = stage.rows_to_store(question, inputs)
+        rows = stage.rows_to_store(question, read_inputs)
         time_s, _ = find_time(question, stage.given.zone)
         jump = jump or self._context.environment.start.find_jump(now_s)
         as_given = mark_question(question, stage.targets, stage.given.zone, jump)
@@ -316,7 +320,8 @@ class Endpoint:
             return self._find_results(request, waiting, learnt, timed), ([], "")
         now_s = self._context.environment.wall_clock()
         question, value = read_lesson(request, targets, stage.given.zone)
-        asked = self._to_keep(question, stage.read_inputs(question, now_s), stage.spelling, now_s)
+        inputs = stage.read_inputs(question, now_s)
+        asked = self._to_keep(question, inputs.copy, stage.spelling, now_s)
         lot = stage.make_lessons([waiting.take(question.id, asked, learnt)], value, "readings")
         ignored = find_ignored(question, asked.rows[-1], targets, stage.given)
         try:

@@ -120,12 +120,13 @@ def mark_question(
     """Its newest row before any setting applies.  jump: see `NodeStart.find_jump`."""
     readings = question.rows[-1]
     key = time_key(readings)
-    if key is not None and isinstance(readings[key], str):  # a Unix time can come as a text
+    # A Unix time can come as a text. `as_meant` remembers texts, so it gets no long one.
+    if key is not None and isinstance(readings[key], str) and len(readings[key]) <= TEXT_MAX:
         timed = question._replace(rows=[{**readings, key: as_meant(readings[key])}])
         if find_time(timed, zone)[1] is not None:
             question = timed
             readings = timed.rows[-1]
-    _, clock = find_time(question, zone)
+    clock = None if key is None else find_time(question, zone)[1]
     written_s = question.written_s
     if written_s is None and clock is not None:
         written_s = read_written_time(readings, clock)

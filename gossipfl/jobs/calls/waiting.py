@@ -98,7 +98,7 @@ class WaitingIds:
         if repeated is not None:
             self._repeat(repeated)
             return None
-        self._put(self._make_request(asked)._replace(id=name))
+        self._put(self._make_request(asked, name))
         former = lot or lessons
         return Reuse(former[0].lot_s <= self.earlier_s) if former else None
 
@@ -109,14 +109,14 @@ class WaitingIds:
         if lesson.lot_s <= self.earlier_s and not is_waiting:
             self._put(_as_request(lesson))
 
-    def _make_request(self, asked: Asked) -> Result:
-        """One with a time of its own. It does not wait, and no caller has its id."""
+    def _make_request(self, asked: Asked, name: str = "") -> Result:
+        """One with a time of its own. It does not wait.  name: default: one that no caller has."""
         time_s = self._last_s = max(asked.now_s, self._last_s) + APART_S
         return Result(
             time_s,
             time_s,
             (),
-            id=f"{NAMELESS}{time_s}",
+            id=name or f"{NAMELESS}{time_s}",
             readings=tuple(asked.rows),
             spellings=(asked.spelling,) if asked.spelling else (),
             time_s=asked.time_s,

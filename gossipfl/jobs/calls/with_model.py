@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Any, Final, NamedTuple, Self
@@ -215,12 +215,13 @@ class WithModel:
                 return [all_readings(question, self.targets, self.given)]
         return reader.check(question, now_s)
 
-    def rows_to_store(self, question: Question, inputs: list[Row]) -> list[Row]:
+    def rows_to_store(self, question: Question, read_inputs: Callable[[], list[Row]]) -> list[Row]:
         """With the readings that the model lacks, unless a file says which columns there are."""
-        if self._source.is_live and len(inputs) == 1:
+        if self._source.is_live and len(question.rows) == 1:
+            inputs = read_inputs()[0] if question.parts else ()
             with suppress(Refusal):  # the model's own inputs are valid
-                return [all_readings(question, self.targets, self.given, inputs[0])]
-        return inputs
+                return [all_readings(question, self.targets, self.given, inputs)]
+        return read_inputs()
 
     async def find_timed(self, truth: Truth) -> list[Result]:
         assert self._late is not None

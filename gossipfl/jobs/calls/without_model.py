@@ -1,6 +1,6 @@
 """Stores the results of calls until a model is defined. The local model can answer meanwhile."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
@@ -154,10 +154,10 @@ class WithoutModel:
                 return self.reader().check(question, now_s)
         return [{}]
 
-    def rows_to_store(self, question: Question, inputs: list[Row]) -> list[Row]:
+    def rows_to_store(self, question: Question, read_inputs: Callable[[], list[Row]]) -> list[Row]:
         if len(question.rows) > 1:
             raise Refusal("readings", f"{NO_MODEL}. Until then, give one row", UNAVAILABLE)
-        return [all_readings(question, self.targets, self.given, inputs[-1])]
+        return [all_readings(question, self.targets, self.given, read_inputs()[-1])]
 
     def read_values(self, value: object) -> tuple[Cell, ...]:
         return tuple(map(read_cell, name_values(value, self.targets).values()))

@@ -1,11 +1,19 @@
 """Objects and lists among the readings of a call."""
 
+import sys
+
 import pytest
 
 from gossipfl.data.format import PLAIN
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
-from gossipfl.jobs.calls.lessons import all_readings, find_ignored, has_readings, read_lesson
+from gossipfl.jobs.calls.lessons import (
+    all_readings,
+    find_ignored,
+    has_readings,
+    mark_question,
+    read_lesson,
+)
 from gossipfl.jobs.calls.limits import READINGS_MAX
 from gossipfl.jobs.calls.nested import flatten_row
 from gossipfl.jobs.calls.reading import Reader
@@ -43,6 +51,13 @@ def test_an_object_stands_for_an_input_only_if_it_is_its_value():
 
     assert read({"value": 68, "unit": "°F"}).inputs[0] == pytest.approx([20, 1])
     assert "readings.air: must be a number" in str(read([1, 2]).refusals[0])
+
+
+def test_a_long_text_in_place_of_a_time_does_not_stay_in_memory():
+    text = "x".ljust(200_000)
+    references = sys.getrefcount(text)
+    mark_question(read_question({"readings": {"a": 1, "time": text}}, None), ["y"], None, (0, 0))
+    assert sys.getrefcount(text) == references
 
 
 def test_a_lesson_names_the_readings_that_it_loses():

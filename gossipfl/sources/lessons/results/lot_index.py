@@ -3,10 +3,12 @@
 import hashlib
 import math
 from array import array
+from bisect import bisect_left
 from collections.abc import Iterable
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.sources.lessons.results.encoding import encode_text
 
@@ -26,7 +28,7 @@ class LotIndex:
             times.append(lot_s)
         order = np.argsort(hashes)
         # Hashes and times are one pair, because other threads read them during a merge.
-        self._sorted = np.array(hashes, np.uint64)[order], np.array(times, np.float64)[order]
+        self._sorted = _as_views(np.array(hashes, np.uint64)[order], np.array(times)[order])
         self._changes: dict[int, float] = {}  # NaN removes an id
 
     def get(self, name: str) -> float | None:
@@ -34,10 +36,10 @@ class LotIndex:
         lot_s = self._changes.get(key)
         if lot_s is None:
             hashes, times = self._sorted
-            place = hashes.searchsorted(np.uint64(key))
-            if place == len(hashes) or int(hashes[place]) != key:
+            place = bisect_left(hashes, key)
+            if place == len(hashes) or hashes[place] != key:
                 return None
-            lot_s = float(times[place])
+            lot_s = times[place]
         return None if math.isnan(lot_s) else lot_s
 
     def put(self, name: str, lot_s: float) -> None:
@@ -53,8 +55,13 @@ class LotIndex:
         hashes, firsts = np.unique(hashes, return_index=True)
         times = np.concatenate([[*self._changes.values()], self._sorted[1]])[firsts]
         is_kept = ~np.isnan(times)
-        self._sorted = hashes[is_kept], times[is_kept]
+        self._sorted = _as_views(hashes[is_kept], times[is_kept])
         self._changes = {}
+
+
+def _as_views(hashes: NDArray[np.uint64], times: NDArray[np.float64]) -> tuple[Any, Any]:
+    """For one id, `bisect` on these is quicker than a call of NumPy."""
+    return hashes.data, times.data
 
 
 def _hash(name: str) -> int:
