@@ -6,7 +6,7 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.common.listing import join_names
+from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.gain import describe_growth
@@ -234,7 +234,7 @@ def detailed(
         return State(state.condition, " ".join(each.problem for each in columns), advice)
     if state is not _TROUBLES[Trouble.UNKNOWN_CLASS] or not unknown:
         return state
-    classes = " and ".join(f"{label!r} ({rows:,} rows)" for label, rows in unknown.items())
+    classes = " and ".join(f"{name!r} ({count_of(rows, 'row')})" for name, rows in unknown.items())
     known = "class" if len(unknown) == 1 else "classes"
     problem = f"The cluster does not know the {known} {classes}."
     problem += " The shared model does not learn these rows."

@@ -98,10 +98,14 @@ async def test_classes_are_taught_from_nothing_on_a_phone(tmp_path):
             await teach(tab, "warm" if air > 15 else "cold", air=air)
         await see(tab, "#trial output", "cold")
 
+        await see(tab, ".curves", "air")  # they come with the first definition
         new_class = "<b>" + "very" * 20
         await click(tab, "#readings > button")
         await name_reading(tab, "door", 1)
-        assert new_class in await teach(tab, new_class, air=60)
+        receipt = await teach(tab, new_class, air=60)
+        assert receipt.startswith(f"Stored {new_class}")
+        assert "It is stored, and waits" in receipt
+        assert "`" not in receipt
         await tab.open(f"http://127.0.0.1:{port}/?again")
         await see(tab, "#teach .actions", new_class)
         await see(tab, "#lessons li", "air 60door 1")

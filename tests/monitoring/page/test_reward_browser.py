@@ -120,6 +120,13 @@ async def test_the_page_says_how_far_lessons_change_the_answers_while_they_do():
         await tab.wait(f"{line}.hidden")
 
 
+async def test_wide_names_of_classes_stay_within_their_chart_on_a_phone():
+    schema = evolve(states().schema, classes=("idle", "running", "WARM WINDOW OPEN"))
+    async with showing(Rooms(), [evolve(states(), schema=schema)], 360) as tab:
+        lefts = f"[...{REWARD}.querySelectorAll('.targets text')].map((x) => x.getBBox().x)"
+        assert min(await tab.run(lefts)) >= 0
+
+
 async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
     rooms = Rooms(neighbours=())
     found = [evolve(states(), answers=None)]

@@ -56,6 +56,13 @@ export function gutterOf({ ticks }) {
   return DIGIT * (1 + Math.max(0, ...ticks.map(([, text]) => text.length)));
 }
 
+/** The same for names, whose letters differ in width. The font is that of `.plot text`. */
+export function gutterOfNames(names) {
+  const pen = document.createElement("canvas").getContext("2d");
+  pen.font = "11px system-ui, sans-serif";
+  return DIGIT + Math.ceil(Math.max(0, ...names.map((name) => pen.measureText(name).width))) + 1;
+}
+
 /** Round times of the browser's zone, each with its text and whether a day begins. They stay round when clocks change. */
 export function timeTicks({ since_s, until_s }, width) {
   const room = /\d{4}/.test(date(since_s)) ? YEAR_WIDTH : TIME_WIDTH;

@@ -1,6 +1,6 @@
 // The cameras of a machine: the picture of an event, where it differs, and the words that name it.
 
-import { arrange, button, html, setText } from "./elements.js";
+import { arrange, button, html, setProse, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
 import { Picture, readPicture } from "./picture.js";
 import { RegionForm } from "./region.js";
@@ -42,7 +42,7 @@ export class Cameras {
 
   async read() {
     const { found, sentence } = await getPrivate("cameras", { name: this.name });
-    setText(this.note, found ? found.problem : `No pictures. ${sentence}`);
+    setProse(this.note, found ? found.problem : `No pictures. ${sentence}`);
     this.element.hidden = found?.cameras.length === 0;
     if (!found) return false;
     this.all = new Map(found.cameras.map((each) => [each.name, Object.assign(this.all.get(each.name) ?? new Camera(this), each)]));

@@ -1,6 +1,6 @@
 // What people do about the alarms of one machine: acknowledge, snooze, and maintenance.
 
-import { button, html, setText } from "./elements.js";
+import { button, html, setProse } from "./elements.js";
 import { showAlarms, showSilences } from "./prediction.js";
 import { offers, post } from "./server.js";
 import { clock, date, duration, instant, now, period, since } from "./words.js";
@@ -99,7 +99,7 @@ export class Delivery {
 
   async send(order) {
     const { isDone, sentence } = await post("alarm", { name: this.name, ...order });
-    setText(this.failure, isDone ? "" : sentence);
+    setProse(this.failure, isDone ? "" : sentence);
     this.content = null;
     this.ask(null);
   }

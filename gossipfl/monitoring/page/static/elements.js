@@ -38,6 +38,11 @@ export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
+/** The same for a sentence of the server, which can name commands. */
+export function setProse(element, text) {
+  if (element.textContent !== text.replaceAll("`", "")) element.replaceChildren(...prose(text));
+}
+
 /** Gives an element exactly these children, in this order. A moved one keeps the focus. */
 export function arrange(parent, children) {
   const wanted = new Set(children);

@@ -1,6 +1,6 @@
 // What leaves the device, and what its owner can release. Only the device's own page has it.
 
-import { button, find, html } from "./elements.js";
+import { button, find, html, prose } from "./elements.js";
 import { get, offers } from "./server.js";
 import { openDialog } from "./steering.js";
 
@@ -13,7 +13,7 @@ export function offerOutflow() {
 async function show() {
   const { found, sentence } = await get("outflow");
   if (!found) {
-    find("outflow-list").replaceChildren(html("p", { class: "failed" }, sentence));
+    find("outflow-list").replaceChildren(html("p", { class: "failed" }, prose(sentence)));
     return;
   }
   const list = (leaves) => html("ul", {}, ...found.leaves.filter((each) => each.leaves === leaves).map(

@@ -1,14 +1,13 @@
 // Draws a few lines, or classes, over moments that need not be evenly spaced.
 
-import { gutterOf, timeTicks, valueScale, withoutWild } from "./axes.js";
+import { gutterOf, gutterOfNames, timeTicks, valueScale, withoutWild } from "./axes.js";
 import { svg } from "./elements.js";
+import { shorten } from "./words.js";
 
-// Pixels for the values at the left, for the names of classes, and for the moments below.
+// Pixels for the values at the left, and for the moments below.
 const GUTTER = 44;
-const NAMES_GUTTER = 84;
 const FOOT = 20;
 const EDGE = 6;
-const NAME_LENGTH = 12;
 // A line is broken at a pause of this many usual steps.
 const PAUSE_STEPS = 8;
 // More classes than this have no room for their names.
@@ -47,16 +46,17 @@ export function plotClasses({ classes, measured, predicted }, frame) {
   const shown = [...new Set([...measured, ...predicted])].sort((a, b) => a - b);
   const lane = (frame.height - FOOT - EDGE) / shown.length;
   const y = (code) => EDGE + lane * (shown.indexOf(code) + 0.5);
-  const cell = (frame.width - NAMES_GUTTER) / measured.length;
+  const name = (code) => (shown.length > NAMES_MAX ? "" : shorten(classes[code]));
+  const gutter = Math.max(GUTTER, gutterOfNames(shown.map(name)));
+  const cell = (frame.width - gutter) / measured.length;
   const height = Math.min(0.7 * lane, 26);
-  const name = (code) => (shown.length > NAMES_MAX ? "" : classes[code].replace(new RegExp(`^(.{${NAME_LENGTH - 1}}).{2,}`, "u"), "$1…"));
-  const truths = measured.map((code, place) => `M${(NAMES_GUTTER + cell * place).toFixed(1)} ${(y(code) - height / 2).toFixed(1)}h${cell.toFixed(2)}v${height}h${-cell.toFixed(2)}z`);
+  const truths = measured.map((code, place) => `M${(gutter + cell * place).toFixed(1)} ${(y(code) - height / 2).toFixed(1)}h${cell.toFixed(2)}v${height}h${-cell.toFixed(2)}z`);
   const dots = predicted.map((code, place) => svg("circle", {
-    class: code === measured[place] ? "predicted" : "wrong", cx: (NAMES_GUTTER + cell * (place + 0.5)).toFixed(1), cy: y(code), r: Math.min(3.2, Math.max(1.4, 0.42 * cell)),
+    class: code === measured[place] ? "predicted" : "wrong", cx: (gutter + cell * (place + 0.5)).toFixed(1), cy: y(code), r: Math.min(3.2, Math.max(1.4, 0.42 * cell)),
   }));
-  const ends = [[NAMES_GUTTER, "start", "earlier"], [frame.width, "end", "newest"]];
+  const ends = [[gutter, "start", "earlier"], [frame.width, "end", "newest"]];
   const marks = ends.map(([x, anchor, text]) => svg("text", { x, y: frame.height - 5, "text-anchor": anchor }, text));
-  return picture(frame, shown.flatMap((code) => level(y(code), name(code), NAMES_GUTTER, frame)), marks, svg("path", { class: "cells", d: truths.join("") }), dots);
+  return picture(frame, shown.flatMap((code) => level(y(code), name(code), gutter, frame)), marks, svg("path", { class: "cells", d: truths.join("") }), dots);
 }
 
 function picture({ width, height, label }, ...parts) {

@@ -1,6 +1,6 @@
 // The device's answer over its most telling input: with the cluster, alone, and the range of its own rows.
 
-import { gutterOf, valueScale, withoutWild } from "./axes.js";
+import { gutterOf, gutterOfNames, valueScale, withoutWild } from "./axes.js";
 import { html, svg } from "./elements.js";
 import { shorten } from "./words.js";
 
@@ -32,7 +32,8 @@ function plot(profile, width) {
   const { input, target, classes, readings, together, alone, own_range, own_rows, sentence } = profile;
   const scale = classes.length ? scaleOfClasses(profile) : scaleOfValues(profile);
   const height = Math.round(Math.min(HEIGHT_MAX, Math.max(HEIGHT_MIN, 0.65 * width)));
-  const [left, right, bottom] = [Math.max(LEFT, gutterOf(scale)), width - RIGHT, height - FOOT];
+  const gutter = classes.length ? gutterOfNames(scale.ticks.map(([, name]) => name)) : gutterOf(scale);
+  const [left, right, bottom] = [Math.max(LEFT, gutter), width - RIGHT, height - FOOT];
   const [first, last] = [readings[0], readings.at(-1)];
   const x = (reading) => left + ((right - left) * (reading - first)) / (last - first);
   const y = (answer) => bottom - ((bottom - TOP) * (scale.place(answer) - scale.low)) / (scale.high - scale.low);

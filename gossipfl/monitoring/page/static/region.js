@@ -1,6 +1,6 @@
 // The form in which a person draws the part of a picture that the device reads.
 
-import { button, html, setText } from "./elements.js";
+import { button, html, setProse, setText } from "./elements.js";
 import { WHOLE } from "./picture.js";
 
 const EDGES = ["Left", "Top", "Right", "Bottom"];
@@ -76,6 +76,6 @@ export class RegionForm {
     event.preventDefault();
     const { isDone, sentence } = await this.save(this.region);
     if (isDone) this.close(`${sentence}.`);
-    else setText(this.failure, sentence);
+    else setProse(this.failure, sentence);
   }
 }

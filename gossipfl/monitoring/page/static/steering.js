@@ -1,6 +1,6 @@
 // Changes to the cluster, where the server offers them. Each is explained and confirmed first.
 
-import { button, find, html, setText } from "./elements.js";
+import { button, find, html, setProse, setText } from "./elements.js";
 import { offers, post } from "./server.js";
 import { isReleased, release as describe } from "./words.js";
 
@@ -90,7 +90,7 @@ export function openDialog({ title, text, action, path, name, key, isGrave, file
     confirm.disabled = true;
     const { isDone, sentence } = await post(path, { name, key }, file?.files[0]);
     onDone?.();
-    setText(explanation, sentence);
+    setProse(explanation, sentence);
     explanation.className = isDone ? "" : "failed";
     confirm.hidden = isDone;
     confirm.disabled = false;

@@ -1,6 +1,6 @@
 // Asks whether a new sensor takes the place of one that has stopped. Only the device's own page does.
 
-import { button, html, setText } from "./elements.js";
+import { button, html, setProse } from "./elements.js";
 import { post } from "./server.js";
 
 export class Successors {
@@ -23,7 +23,7 @@ export class Successors {
   ask({ column, sensor, others }) {
     const also = others.length ? ` The same would hold for ${others.join(", ")}.` : "";
     const answer = async (path) => {
-      setText(this.said, (await post(path, { name: this.name, column, sensor })).sentence);
+      setProse(this.said, (await post(path, { name: this.name, column, sensor })).sentence);
       this.element.hidden = false;
     };
     return html("div", {},
