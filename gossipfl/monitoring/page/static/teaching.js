@@ -105,10 +105,12 @@ export class Teaching {
     this.pending = null;
     const values = writeValues(Object.values(value));
     const undo = button("Undo", () => this.withdraw("learn", { ...address, withdraw: true }, values, undo), "plain");
+    // It tells the receipts of equal lessons apart.
+    const stamp = html("span", { class: "more" }, clock(now(), true));
     const remarks = [reply.note, reply.ignored && `Not stored: ${reply.ignored.join(", ")}`].filter(Boolean);
     this.report(
       remarks.length ? "noted" : "stored",
-      html("p", {}, "Stored ", html("strong", {}, values), ` for ${time ? "the readings of that time" : "these readings"} at ${clock(now(), true)}. `, undo),
+      html("p", {}, "Stored ", html("strong", {}, values), ` for ${time ? "the readings of that time" : "these readings"}. `, stamp, " ", undo),
       ...remarks.map((text) => html("p", { class: "doubt" }, prose(`${capitalise(text)}.`))),
     );
   }

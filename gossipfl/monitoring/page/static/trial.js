@@ -60,7 +60,8 @@ class Trial {
     // The top of the page reports a node that is away.
     else if (reply && !(reply.isLost && this.model)) this.fail(reply);
     const isWaiting = !reply || reply.note || isPassing(reply);
-    this.updateTimer = setTimeout(() => this.update(), this.following.shift() ?? (isWaiting ? WAITING_MS : UPDATE_MS));
+    const pause = Math.min(this.following.shift() ?? UPDATE_MS, isWaiting ? WAITING_MS : UPDATE_MS);
+    this.updateTimer = setTimeout(() => this.update(), pause);
   }
 
   fail(reply) {
