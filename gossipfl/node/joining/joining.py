@@ -6,7 +6,8 @@ import re
 import shlex
 import socket
 import time
-from collections.abc import Callable
+import unicodedata
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -48,6 +49,12 @@ from gossipfl.runtime.state.volatile import ADVICE, needs_warning
 
 if TYPE_CHECKING:
     from gossipfl.node.joining.request import Reply
+
+# Names in certificates are ASCII. Other letters than these only lose their accents.
+_SPELLINGS: Final = str.maketrans({
+    "ä": "ae", "ö": "oe", "ü": "ue", "ß": "ss", "æ": "ae", "ø": "oe", "œ": "oe", "ł": "l", "đ": "d",
+    "Ä": "Ae", "Ö": "Oe", "Ü": "Ue", "ı": "i", "Æ": "Ae", "Ø": "Oe", "Œ": "Oe", "Ł": "L", "Đ": "D",
+})  # fmt: skip
 
 # In a state directory: the knocks of the last invitations that have admitted this device.
 USED: Final = "used-invitations"
@@ -280,10 +287,14 @@ def check_role(invitation: Invitation, role: str) -> None:
         )
 
 
-def default_name(config: NodeConfig) -> str:
-    """The name of the device's only machine, or else its host name."""
+def default_name(config: NodeConfig, stored: Collection[str] = ()) -> str:
+    """The name of the device's only machine, or else its host name.
+
+    stored: names in a ledger, which can have hyphens in place of letters with accents.
+    """
     names = config.machine_names
-    return proposal_of(names[0] if len(names) == 1 else socket.gethostname().partition(".")[0])
+    name = names[0] if len(names) == 1 else socket.gethostname().partition(".")[0]
+    return _with_hyphens(name) if _with_hyphens(name) in stored else proposal_of(name)
 
 
 def name_for(role: str, config: NodeConfig) -> str:
@@ -294,6 +305,12 @@ def name_for(role: str, config: NodeConfig) -> str:
 
 def proposal_of(name: str) -> str:
     """The name in the form that an inviting node accepts."""
+    spelt = unicodedata.normalize("NFC", name).translate(_SPELLINGS)
+    letters = unicodedata.normalize("NFKD", spelt)
+    return _with_hyphens("".join(each for each in letters if not unicodedata.combining(each)))
+
+
+def _with_hyphens(name: str) -> str:
     return re.sub("[^A-Za-z0-9_-]+", "-", name).strip("-_")[:NAME_MAX] or "device"
 
 

@@ -65,7 +65,8 @@ def succeed(home: Home, config: NodeConfig, operator: Operator, say: Callable[[s
     """
     with home.locked():
         key = home.device_key().public
-        name = _take_name(operator, default_name(config), key.hex(), say)
+        wanted = default_name(config, [member.name for member in operator.members])
+        name = _take_name(operator, wanted, key.hex(), say)
         if not config.unused_rows:
             note_successor(home)
         join_file = operator.admit(name, key, (PEER,))
