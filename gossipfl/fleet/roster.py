@@ -433,7 +433,7 @@ class Roster:
         if not device.has_answered:
             return UNREACHED if device.is_named else AWAITED
         has_others = any(
-            each.name != device.name and each.heard_s is not None and not each.is_silent
+            each.name != device.name and each.heard_s is not None and "viewer" not in each.roles
             for each in self._devices.values()
         )
         state = judge(

@@ -247,7 +247,7 @@ def judge(
 ) -> State:
     """The state of a device that answers.
 
-    has_others: whether the cluster has other devices that answer.
+    has_others: whether the cluster has other devices that have been seen, also silent ones.
     adds_noise_alone: see `explain_group`.
     """
     text, advice = explain_group(

@@ -109,11 +109,15 @@ def test_a_certificate_that_ends_soon_is_a_problem(roster: Roster) -> None:
     assert "10 days" in device.problem
 
 
-def test_only_the_last_device_may_be_alone(roster: Roster) -> None:
+def test_a_device_is_alone_once_others_have_been_seen_also_if_they_are_silent(
+    roster: Roster,
+) -> None:
     alone = Vitals(activity=Activity.TRAINING, exchanging=Exchanges.ALONE)
     send(roster, ATTIC, alone)
     assert show(roster, "attic").condition is Condition.LEARNING
     send(roster, SHED, WELL)
+    assert show(roster, "attic").condition is Condition.ALONE
+    roster.note_silent(SHED)
     assert show(roster, "attic").condition is Condition.ALONE
 
 

@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from gossipfl.fleet.timeline import Curve, Point, Timeline
-from gossipfl.fleet.view import Alarm, Limit
+from gossipfl.fleet.view import Alarm, Condition, Limit
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.browser import PROGRAM, open_browser
@@ -151,3 +151,34 @@ async def test_a_line_leads_from_each_mean_to_its_text() -> None:
             label = f"document.querySelector('#errors .end.{name}').y.baseVal[0].value"
             assert start == pytest.approx(await tab.run(dot), abs=0.1)
             assert end == pytest.approx(await tab.run(label), abs=5)
+
+
+@asynccontextmanager
+async def showing_fleet(fleet: StandIn):
+    async with (
+        serving(lambda server: FleetRoutes(fleet, server.token).routes()) as (_, port),
+        open_browser() as tab,
+    ):
+        await tab.resize(360, 800)
+        await tab.open(f"http://127.0.0.1:{port}/")
+        yield tab
+        assert tab.complaints == []
+
+
+async def test_a_filter_ends_with_its_last_device_and_wide_names_stay_in_the_picture() -> None:
+    devices = [make_device(f"WWWWWWWWWWW{letter}") for letter in "ABMW"]
+    fleet = StandIn(devices)
+    fleet.change(devices[0].name, condition=Condition.SILENT)
+    rows = "document.querySelectorAll('#rows tr').length"
+    async with showing_fleet(fleet) as tab:
+        await tab.run("document.querySelector('[data-filter=silent]').click()")
+        assert await tab.run(rows) == 1
+        fleet.change(devices[0].name, condition=Condition.LEARNING)
+        await tab.wait("!document.querySelector('[data-filter=silent]')")
+        assert await tab.run(rows) == len(devices)
+        (left, right), *names = await tab.run(
+            "[...document.querySelectorAll('#mesh svg, #mesh text')]"
+            ".map((each) => each.getBoundingClientRect()).map(({left, right}) => [left, right])"
+        )
+        assert len(names) == len(devices)
+        assert all(left <= start < end <= right for start, end in names)

@@ -10,8 +10,9 @@ const RADIUS_MIN = 56;
 const RADIUS_STEP = 8;
 const RADIUS_MAX = 116;
 const NAME_ROOM = 88;
-// Pixels of a wide letter.
-const LETTER = 9.5;
+// As `#mesh text` in the style sheet, and the pixels between a name and the centre of its dot.
+const FONT_SIZE = 12.5;
+const NAME_DISTANCE = 14;
 // More names than this do not fit around the circle, so only some are written.
 const NAMES_MAX = 56;
 // With more devices than this, dots and lines are finer.
@@ -75,7 +76,9 @@ function radiusOf(count) {
 /** The size of a picture that has just room for the devices and their names. Its origin is the centre of the circle. */
 function frame(points) {
   const heights = [...points.values()].map(({ y }) => y);
-  const nameRoom = Math.max(NAME_ROOM, ...[...points.keys()].map((name) => LETTER * shorten(name).length));
+  const pen = new OffscreenCanvas(1, 1).getContext("2d");
+  pen.font = `bold ${FONT_SIZE}px ${getComputedStyle(find("mesh")).fontFamily}`;
+  const nameRoom = Math.max(NAME_ROOM, ...[...points.keys()].map((name) => NAME_DISTANCE + pen.measureText(shorten(name)).width));
   const room = points.size > LEVEL_MAX ? nameRoom : LEVEL_ROOM;
   const top = Math.min(...heights) - room;
   const height = Math.max(...heights) + room - top;

@@ -90,6 +90,8 @@ function show(isLater = false) {
   const all = order.map((name) => devices.get(name));
   const chosen = choose(all);
   const members = oneForEachDevice(all);
+  // The button that would end this filter goes with its last device.
+  if (!members.some(({ condition }) => condition === only)) only = null;
   const member = chosen ? deviceOf(chosen) : "";
   const isListed = (device) => isUnfolded || wanted !== "" || deviceOf(device) === member || !folded.has(deviceOf(device));
   const fitting = members.filter((device) => fits(device) && (only !== null || isListed(device)));
