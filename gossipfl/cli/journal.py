@@ -15,7 +15,7 @@ from gossipfl.cli.output.plain import print_json
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
-from gossipfl.fleet.notes.notes import Note, write_notes
+from gossipfl.fleet.notes.notes import TRENDS, Note, write_notes
 from gossipfl.microcontrollers.gateway.register import GATEWAY
 from gossipfl.runtime.event_reader import EventReader, day_of
 
@@ -23,12 +23,6 @@ LOG: Final = "events.jsonl"
 WIDTH_MAX: Final = 100
 # Seconds between two looks at the log.
 POLL_S: Final = 2.0
-# Notes about many events, whose number says nothing.
-_TRENDS: Final = ("round", "central.round")
-# Notes whose text says since when.
-_TIMED: Final = (*_TRENDS, "anomaly.seen")
-# Problems whose end has a note of its own.
-_ENDS_APART: Final = ("alarm.began", "fault.seen")
 _INDENT: Final = " " * 10
 
 
@@ -71,7 +65,7 @@ def command(state: Path, days: int, follow: bool, fleet: bool, as_json: bool) ->
     day = _print(notes)
     while follow:
         time.sleep(POLL_S)
-        new = (event for event in chosen(log.read()) if event["event"] not in _TRENDS)
+        new = (event for event in chosen(log.read()) if event["event"] not in TRENDS)
         day = _print(write_notes(new, day_of), day)
 
 
@@ -122,12 +116,7 @@ def _print(notes: list[Note], day: str | None = None) -> str | None:
 
 def _describe(note: Note) -> str:
     mark = "!" if note.is_problem else " "
-    more = []
-    if note.times > 1 and note.event not in _TIMED:
-        more.append(f"{note.times:,} times since {describe_moment(note.first_s, '%H:%M')}")
-    if note.is_solved and note.event not in _ENDS_APART:
-        more.append("has ended")
-    text = note.text + (f" ({'; '.join(more)})" if more else "")
+    text = f"{note.text} ({note.remark})" if note.remark else note.text
     lines = [_wrap(f"  {describe_moment(note.last_s, '%H:%M')} {mark} ", text)]
     if note.is_problem:
         lines[0] = click.style(lines[0], fg="yellow")

@@ -216,7 +216,13 @@ def write_state(
         **_node_values(device),
         "drift": percent(device.drift),
         "alarms": [
-            {"key": _alarm_key(alarm.rule), **attrs.asdict(alarm)} for alarm in device.alarms
+            {
+                "key": _alarm_key(alarm.rule),
+                "rule": alarm.rule,
+                "since_s": alarm.since_s,
+                "quiet_since_s": alarm.quiet_since_s,
+            }
+            for alarm in device.alarms
         ],
         "silences": [attrs.asdict(silence) for silence in device.silences],
         **_task_values(device, task, row_s),

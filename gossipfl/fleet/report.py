@@ -16,7 +16,7 @@ from attrs import evolve, frozen
 from gossipfl.common.machine_names import MACHINES_MAX
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.fleet import vitals
-from gossipfl.fleet.view import Alarm
+from gossipfl.fleet.view import GAPS_MAX, Alarm, AlarmRecord
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.protocol.wire.viewing import REPORT_MAX, TIME_MAX_S
 from gossipfl.tasks.teaching.labels import Fault, Label
@@ -81,7 +81,8 @@ class DeviceReport:
             self.releases_alarms,
             [
                 (
-                    *(each.vitals.troubles, each.alarms, each.fault, each.answer),
+                    *(each.vitals.troubles, each.fault, each.answer),
+                    [_pack_alarm(alarm, has_record=True) for alarm in each.alarms],
                     each.acknowledged,
                     each.question and each.question[1],
                     [(task, found.classes) for task, found in each.tasks],
@@ -92,7 +93,7 @@ class DeviceReport:
 
 
 def encode_report(report: DeviceReport) -> bytes:
-    """At most REPORT_MAX bytes. The days are left out first, and then normal machines."""
+    """At most REPORT_MAX bytes. Days and records are left out first, and then normal machines."""
     machines = report.machines[:MACHINES_MAX]
     if len(machines) > READ_BY_ALL:
         machines = tuple(sorted(machines, key=_is_normal))
@@ -114,7 +115,7 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     def row(each: MachineReport) -> list[object]:
         fields: list[object] = [
             *(each.name, codes(each.vitals), [(task, codes(found)) for task, found in each.tasks]),
-            [(x.rule[:TEXT_MAX], x.since_s, x.quiet_since_s) for x in each.alarms[:LISTED_MAX]],
+            [_pack_alarm(x, has_record=has_days) for x in each.alarms[:LISTED_MAX]],
             each.fault and (each.fault.word, each.fault.is_sure, each.fault.since_s),
             each.answer,
             each.outlooks,
@@ -131,6 +132,15 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     words = report.words[:LISTED_MAX]
     more = [report.title, True] if report.releases_alarms else [*filter(None, [report.title])]
     return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *more)))
+
+
+def _pack_alarm(alarm: Alarm, *, has_record: bool) -> tuple[object, ...]:
+    """Of its record, only the times leave the device."""
+    fields = alarm.rule[:TEXT_MAX], alarm.since_s, alarm.quiet_since_s
+    record = alarm.record
+    if record is None or not has_record:
+        return fields
+    return *fields, (record.crossings, record.until_s, record.gaps, record.unread_s)
 
 
 def decode_report(packed: bytes) -> DeviceReport:
@@ -161,19 +171,32 @@ def _machine(row: Any) -> MachineReport:
         name=readable(name).replace("/", "-"),  # it must not look like that of another device
         vitals=_vitals(own),
         tasks=tuple((_bytes(task), _vitals(each)) for task, each, *_ in tasks[:LISTED_MAX]),
-        alarms=tuple(
-            Alarm(
-                rule=readable(rule),
-                since_s=_time(since_s),
-                quiet_since_s=None if quiet_s is None else _time(quiet_s),
-            )
-            for rule, since_s, quiet_s, *_ in alarms[:LISTED_MAX]
-        ),
+        alarms=tuple(_alarm(*each) for each in alarms[:LISTED_MAX]),
         fault=fault,
         answer=readable(answer),
         outlooks=tuple((readable(key), readable(text)) for key, text in outlooks[:LISTED_MAX]),
         acknowledged=tuple(map(readable, more[0][:LISTED_MAX])) if more else (),
         question=_question(*more[1]) if more[1:] else None,
+    )
+
+
+def _alarm(rule: object, since_s: float, quiet_s: float | None, *more: Any) -> Alarm:
+    return Alarm(
+        rule=readable(rule),
+        since_s=_time(since_s),
+        quiet_since_s=None if quiet_s is None else _time(quiet_s),
+        record=_record(*more[0]) if more else None,
+    )
+
+
+def _record(
+    crossings: int, until_s: float | None, gaps: Any, unread_s: float | None, *_: object
+) -> AlarmRecord:
+    return AlarmRecord(
+        crossings=int(crossings),
+        until_s=None if until_s is None else _time(until_s),
+        gaps=tuple((_time(start_s), _time(end_s)) for start_s, end_s in gaps[:GAPS_MAX]),
+        unread_s=None if unread_s is None else _time(unread_s),
     )
 
 

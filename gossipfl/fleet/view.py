@@ -12,6 +12,37 @@ from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.teaching.labels import Fault
 
+# Of one alarm.
+GAPS_MAX: Final = 10
+
+
+@frozen(kw_only=True)
+class AlarmRecord:
+    """What the readings did during the alarm of a limit. All times are whole Unix times.
+
+    value, value_s: the reading that has raised the alarm. None for a switch, a text, and if a
+        prediction has raised it.
+    extreme, extreme_s: the reading furthest beyond the limit, which is the lowest if `is_below`.
+    crossings: how often the readings have crossed the limit.
+    until_s: when they came back within it, or None while they are beyond it.
+    gaps: start and end of the stretches without readings.  unread_s: start of one that lasts.
+    """
+
+    column: str = ""
+    unit: str = ""
+    is_below: bool = False
+    value: float | None = None
+    value_s: float | None = None
+    extreme: float | None = None
+    extreme_s: float | None = None
+    crossings: int = 0
+    until_s: float | None = None
+    gaps: tuple[tuple[float, float], ...] = ()
+    unread_s: float | None = None
+
+    def without_readings(self) -> "AlarmRecord":
+        return evolve(self, value=None, value_s=None, extreme=None, extreme_s=None)
+
 
 @frozen(kw_only=True)
 class Alarm:
@@ -21,11 +52,13 @@ class Alarm:
     since_s: Unix time at which it began to hold.
     quiet_since_s: Unix time of the newest row, if rows have stopped coming. Then nothing shows
         whether the alarm lasts.
+    record: only of a limit on readings. Viewers get its times, and no readings.
     """
 
     rule: str
     since_s: float
     quiet_since_s: float | None = None
+    record: AlarmRecord | None = None
 
 
 @frozen(kw_only=True)
@@ -65,12 +98,14 @@ class Limit:
 
     value: in the unit of the column. None for a switch or a text.
     alarms: Unix times at which each began and ended. One that lasts ends with None.
+    records: of each of these alarms. Those that an earlier release has stored have None.
     """
 
     rule: str
     column: str
     value: float | None
     alarms: tuple[tuple[float, float | None], ...] = ()
+    records: tuple[AlarmRecord | None, ...] = ()
 
 
 class Silent(StrEnum):

@@ -7,7 +7,7 @@ from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from gossipfl.common.local_time import local_time
-from gossipfl.fleet.view import Silence, Silent
+from gossipfl.fleet.view import AlarmRecord, Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
 
@@ -103,3 +103,40 @@ def describe_silence(silence: Silence, now_s: float) -> str:
     }
     why = silence.why and f": {silence.why}"
     return f"{what[silence.source]} since {since(silence.since_s, now_s)}{why}"
+
+
+def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool = False) -> str:
+    """Such as "raised by 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36".
+
+    The page has the same words in `record.js`.
+    """
+    if record is None:
+        return ""
+    unit = f" {record.unit}".rstrip()
+    parts = []
+    if record.value is not None:
+        parts.append(f"raised by {record.value:.7g}{unit}")
+    if record.extreme_s is not None and record.extreme not in (None, record.value):
+        word = "lowest" if record.is_below else "highest"
+        parts.append(
+            f"{word} {record.extreme:.7g}{unit} at {day_and_hour(record.extreme_s, now_s)}"
+        )
+    if record.crossings > 1:
+        parts.append(f"crossed the limit {record.crossings:,} times")
+    if record.gaps:
+        gaps = (from_to(since_s, until_s, now_s) for since_s, until_s in record.gaps)
+        parts.append(f"no readings {' and '.join(gaps)}")
+    if record.until_s is not None and not has_ended:
+        parts.append(f"within the limit since {day_and_hour(record.until_s, now_s)}")
+    if record.unread_s is not None:
+        parts.append(f"no readings since {day_and_hour(record.unread_s, now_s)}")
+    return ", ".join(parts)
+
+
+def from_to(since_s: float, until_s: float, now_s: float) -> str:
+    """Such as "from 11:32 to 11:36". A stretch of less than two minutes has seconds."""
+    start, end = (day_and_hour(each, now_s) for each in (since_s, until_s))
+    if until_s - since_s < 120 and "(" not in start:
+        start += f":{local_time(since_s):%S}"
+        end += f":{local_time(until_s):%S}"
+    return f"at {start}" if start == end else f"from {start} to {end}"

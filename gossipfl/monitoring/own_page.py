@@ -9,6 +9,7 @@ import trio
 from gossipfl.answers.assessing.profile import Profile
 from gossipfl.config import NodeConfig
 from gossipfl.data.streaming.curves import Curves, with_targets
+from gossipfl.fleet.view import SensorView
 from gossipfl.jobs.answering.examiner import scorer_of
 from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.disclosing import Disclosing
@@ -168,6 +169,17 @@ async def _with_targets(agent: ShownNode, machine: Machine, curves: Curves) -> C
     return await inputs.read(lambda readings: add(readings.kept()), machine.context.machine)
 
 
+def _sensors_of(machine: Machine) -> dict[str, SensorView]:
+    """By the cluster's name of their column."""
+    job = machine.context.job
+    if job.recorder is None:
+        return {}
+    from gossipfl.sources.live.report import sensor_views  # files need no such code
+
+    names = {} if job.source is None else {own: x for x, own in job.source.own_names.items()}
+    return {names.get(each.name, each.name): each for each in sensor_views(job.recorder)}
+
+
 async def _read_past(
     agent: ShownNode, name: str, since_s: float, until_s: float
 ) -> MachinePast | None:
@@ -181,5 +193,6 @@ async def _read_past(
         episodes=machine.episodes(),
         faults=agent.teaching.recognised(machine.name),
         limits=machine.alarms.limits if machine.alarms else (),
+        sensors=_sensors_of(machine),
         labelled=[(each.since_s, each.until_s) for each in labels if each.word != NORMAL],
     )

@@ -87,10 +87,12 @@ class Viewed:
         found = await self._report(machine, reader)
         own = await self._vitals.read(machine)
         troubles = found.vitals.troubles | own.troubles & SILENCES
+        alarms = () if machine.alarms is None else machine.alarms.shown
         return evolve(
             found,
             vitals=evolve(found.vitals, troubles=troubles, silent_s=own.silent_s),
-            alarms=() if machine.alarms is None else machine.alarms.shown,
+            # The owner has released only whether an alarm is on, and since when.
+            alarms=tuple(evolve(each, record=None) for each in alarms),
             acknowledged=_acknowledged(machine),
         )
 

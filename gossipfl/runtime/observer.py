@@ -6,7 +6,7 @@ from collections.abc import Callable
 from copy import copy
 from typing import Final
 
-Value = str | int | float | bool | None | list[str] | dict[str, float]
+Value = str | int | float | bool | None | list[str] | list[list[float]] | dict[str, float]
 Event = dict[str, Value]
 Sink = Callable[[Event], None]
 

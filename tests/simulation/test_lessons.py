@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.readers.text import reader
+from gossipfl.runtime.clock import DeviceClock
 from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.lessons.results.store import ResultStore
 from tests.simulation.cluster import until
@@ -310,3 +311,19 @@ async def test_withdrawn_lessons_leave_the_interval(autojump_clock, cluster, hal
         await ask(hall)
         await trio.sleep(10)
         assert (await ask(hall))["interval"] is None  # the other rows are too few
+
+
+async def test_a_device_that_is_taught_by_hand_is_not_silent_between_lessons(
+    autojump_clock, cluster, rng, monkeypatch
+):
+    start_s = NOW_S - trio.current_time()
+    monkeypatch.setattr(DeviceClock, "__call__", lambda _: start_s + trio.current_time())
+    settings = {"target": "setpoint", "alarm": ["outdoor > 99"], **only_calls(cluster, "hall")}
+    hall = cluster.found_by("hall", **settings)
+    async with cluster.open():
+        for lesson in rooms(rng, LESSONS_MIN + 30):
+            await teach(hall, [lesson])
+            await trio.sleep(7)
+        assert schema_of(hall)
+        await trio.sleep(600)
+        assert hall.status()["silences"] == []

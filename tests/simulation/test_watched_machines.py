@@ -93,6 +93,8 @@ async def test_machines_are_shown_labelled_and_reported_once(
         found = shown(viewer)
         assert [each.target for each in found["room3"].predictions] == ["condition", "power"]
         assert {name for name in names if found[name].alarms} == {"room1"}
+        record = found["room1"].alarms[0].record
+        assert (record.crossings, record.value, record.extreme) == (1, None, None)
         assert (found["room3"].device, found["room3"].page) == ("pi2", "https://pi2.example/cold/")
 
         labels, now_s = (
@@ -313,3 +315,15 @@ async def test_a_member_that_is_no_viewer_is_told_that_its_rule_watches_nothing(
         await until(lambda: shown(member), within_s=60)
         assert "watches nothing" in member._alarms.problem
         assert "admit it again as a viewer" in member._alarms.problem
+
+
+@pytest.mark.long
+async def test_the_last_device_is_alone_soon_after_its_neighbours_have_failed(
+    autojump_clock, tmp_path, monkeypatch, sent
+):
+    async with rooms(tmp_path, monkeypatch, machines=1) as cluster:
+        viewer = cluster.watch()
+        await until(lambda: all(x.neighbours for x in shown(viewer).values()), within_s=60)
+        await trio.sleep(30)
+        await cluster.stop(cluster.machines[0])
+        await until(lambda: shown(viewer)["pi2"].condition is Condition.ALONE, within_s=45)

@@ -13,7 +13,7 @@ from gossipfl.cli.output.terminal import UncutTable
 from gossipfl.data.cells.words import clean_text, split_unit
 from gossipfl.fleet.colours import choose_colours, meaning_of
 from gossipfl.fleet.view import Alarm, DeviceView, FleetView
-from gossipfl.fleet.words import describe_silence, since
+from gossipfl.fleet.words import describe_record, describe_silence, since
 from gossipfl.monitoring.page.machines import past_day
 from gossipfl.monitoring.page.sentence import Headline
 from gossipfl.tasks.live.predictions import Prediction, reading
@@ -95,7 +95,9 @@ def _name_days(view: FleetView) -> str:
 def _describe_alarm(alarm: Alarm, now_s: float) -> str:
     """In the words of the page."""
     text = f"alarm since {since(alarm.since_s, now_s)}: {clean_text(alarm.rule)}"
-    if alarm.quiet_since_s is None:
+    if course := describe_record(alarm.record, now_s):
+        text += f", {clean_text(course)}"
+    if alarm.quiet_since_s is None or (alarm.record and alarm.record.unread_s):
         return text
     return f"{text}, but no new rows since {since(alarm.quiet_since_s, now_s)}"
 

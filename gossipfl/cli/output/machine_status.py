@@ -9,6 +9,7 @@ from gossipfl.cli.output.live_status import brief_live_lines, live_lines, missin
 from gossipfl.cli.output.moments import describe_moment
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.status import MachinesStatus, MachineStatus
+from gossipfl.fleet.words import describe_record
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.tasks.live.deviations import describe_change
 from gossipfl.tasks.live.live_task import LiveTask
@@ -119,7 +120,9 @@ def alarm_lines(watched: MachinesStatus) -> Lines:
     rows = []
     for alarm in (each.value for each in watched.alarms):
         text = f"{clean_text(alarm.rule)}, since {describe_moment(alarm.since_s)}"
-        if alarm.quiet_since_s is not None:
+        if course := describe_record(alarm.record, time.time()):
+            text += f"; {clean_text(course)}"
+        if alarm.quiet_since_s is not None and not (alarm.record and alarm.record.unread_s):
             text += f"; no new rows since {describe_moment(alarm.quiet_since_s)}"
         rows.append(("alarm", text))
     for machine in watched.machines:

@@ -1,18 +1,22 @@
 """The alarms of one or many devices."""
 
+import math
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from enum import StrEnum
+from functools import partial
 from typing import Any, Final
 
 import attrs
+import numpy as np
 from attrs import evolve, frozen
 
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.levels import Levels
+from gossipfl.fleet.alarm_rules.record import add_gaps, add_rows, closed, new_record, restore_record
 from gossipfl.fleet.alarm_rules.rows import Judged, advance_rows
 from gossipfl.fleet.alarm_rules.state import Reported, Span, State, advance
-from gossipfl.fleet.view import Alarm
+from gossipfl.fleet.view import Alarm, AlarmRecord
 from gossipfl.tasks.live.predictions import AHEAD_S, LastingChange, NewestRow
 from gossipfl.tasks.teaching.labels import Fault
 
@@ -56,6 +60,7 @@ class Change:
     is_further: another event has begun while the alarm is on. The other fields are of this event.
     lasting: at the end of an alarm, those of its events that have become lasting changes.
     is_retained, stated_s: of the value that has begun it; see `Sensor`.
+    record: see `Alarm`.
     """
 
     device: str
@@ -76,6 +81,12 @@ class Change:
     lasting: tuple[LastingChange, ...] = ()
     is_retained: bool = False
     stated_s: float | None = None
+    record: AlarmRecord | None = None
+
+    @property
+    def until_s(self) -> float:
+        """Unix time at which an alarm that has ended has ceased to hold."""
+        return max(self.since_s, (self.record and self.record.until_s) or self.row_s)
 
 
 # The place of a part from `Board.use_local`. A rule has at most two others.
@@ -91,6 +102,8 @@ class Board:
 
     def __init__(self, rules: Sequence[Rule]) -> None:
         self._states: dict[_Key, State] = {}
+        # By device and text. The parts of a rule share one, from the first reading beyond it.
+        self._records: dict[tuple[str, str], AlarmRecord] = {}
         self._crossings: dict[str, deque[Span]] = {}
         self.levels: dict[str, Levels] = {}
         self.use(rules)
@@ -127,11 +140,17 @@ class Board:
         return changes
 
     def see(
-        self, device: str, rule: Rule, rows: Judged, now_s: float, wall_s: float
+        self,
+        device: str,
+        rule: Rule,
+        rows: Judged,
+        now_s: float,
+        wall_s: float,
+        limit: Rule | None = None,
     ) -> list[Change]:
         """Judge all these rows for one of `parts`. Before `prime`, they are only history.
 
-        wall_s: Unix time.
+        wall_s: Unix time.  limit: the rule as it reads for its sensor, if that differs.
         """
         if rule.text in self.levels and rows.values is not None:
             count = rows.times.searchsorted(wall_s + AHEAD_S)  # later ones have a wrong clock
@@ -140,12 +159,51 @@ class Board:
         first = self.state(device, rule) or State(arrived_s=now_s)
         changes = []
         waited_s = now_s - first.arrived_s
+        record = partial(self._record, device, limit or rule, rows, first.own_s)
+        recorded = 0
+        before = first
         for state in advance_rows(rule, first, rows, now_s, wall_s):
             since_s = None if state.since_s is None else min(state.since_s, wall_s)
+            # Rows are recorded in bulk, but before each change that shows their record.
+            if state.is_on and state.is_primed and not before.is_on:
+                recorded = record(recorded, since_s, state.row_s)
+            elif since_s is None and state.row_s is not None and self._shown(device, rule.text):
+                # A reading at this very time can begin the next alarm.
+                recorded = record(recorded, before.since_s, math.nextafter(state.row_s, 0))
             # Rows that come in batches are not missing between two of them.
             step_s = max(state.step_s, 0.0 if first.is_quiet else waited_s)
-            changes += self._set(device, rule, evolve(state, since_s=since_s, step_s=step_s))
+            before = evolve(state, since_s=since_s, step_s=step_s)
+            changes += self._set(device, rule, before)
+        record(recorded, before.since_s, math.inf)
         return changes
+
+    def _record(
+        self,
+        device: str,
+        limit: Rule,
+        rows: Judged,
+        seen_s: float | None,
+        start: int,
+        since_s: float | None,
+        until_s: float | None,
+    ) -> int:
+        """Add the rows from the place `start` on to the record, as far as they are between two
+        Unix times. Returns the place of the next row.  seen_s: see `add_rows`.
+        """
+        if limit.is_predicted or rows.values is None or since_s is None or until_s is None:
+            return start
+        # A reading that arrives after newer rows of other sensors is older than its alarm.
+        others = np.flatnonzero(rows.verdicts[start : rows.times.searchsorted(since_s)] != 1)
+        start += int(others[-1]) + 1 if len(others) else 0
+        end = max(start, int(rows.times.searchsorted(until_s, "right")))
+        pauses = [each for each in rows.pauses if since_s <= each[0] and each[1] <= until_s]
+        if start < end or pauses:
+            record = self._records.get((device, limit.text)) or new_record(limit)
+            is_raised = self._shown(device, limit.text) is not None
+            part = slice(start, end)
+            record = add_rows(record, limit, rows, part, seen_s=seen_s, is_raised=is_raised)
+            self._records[device, limit.text] = add_gaps(record, pauses)
+        return end
 
     def prime(self, device: str, rule: Rule, now_s: float) -> list[Change]:
         """The history has been seen. Of its alarms, only one that still holds begins."""
@@ -229,12 +287,32 @@ class Board:
             ended.append((own.since_s, max(own.since_s, own.last_s or own.since_s)))
         self._states[device, rule.text, self._places[rule]] = state
         after = self._shown(device, rule.text)
+        if after is None and before is not None:
+            return [self._ending(device, rule.text, before)]
         if after is None:
-            return [] if before is None else [_change(device, rule.text, Step.ENDED, before)]
+            if state.since_s is None and not rule.is_predicted:
+                self._records.pop((device, rule.text), None)
+            return []
         if before is None:
-            return [_change(device, rule.text, Step.BEGAN, after)]
+            return [self._beginning(device, rule, after)]
         is_quiet = after.is_quiet and not before.is_quiet
         return [_change(device, rule.text, Step.QUIET, after)] if is_quiet else []
+
+    def _beginning(self, device: str, rule: Rule, state: State) -> Change:
+        change = _change(device, rule.text, Step.BEGAN, state)
+        record = self._records.get((device, rule.text))
+        if record is None:
+            return change
+        if rule.is_predicted:
+            record = self._records[device, rule.text] = evolve(record, value=None, value_s=None)
+        if record.value is not None:
+            change = evolve(change, column=record.column, unit=record.unit, measured=record.value)
+        return evolve(change, record=record)
+
+    def _ending(self, device: str, text: str, state: State) -> Change:
+        change = _change(device, text, Step.ENDED, state)
+        record = self._records.pop((device, text), None)
+        return evolve(change, record=record and closed(record, state.last_s or change.since_s))
 
     def _shown(self, device: str, text: str) -> State | None:
         """The state of a part that is on."""
@@ -244,7 +322,9 @@ class Board:
     def of(self, device: str) -> tuple[Alarm, ...]:
         """The present alarms of a device."""
         found = ((text, self._shown(device, text)) for text in self.texts)
-        return tuple(_show(text, state) for text, state in found if state)
+        return tuple(
+            _show(text, state, self._records.get((device, text))) for text, state in found if state
+        )
 
     def forget(self, devices: Collection[str]) -> list[Change]:
         """End the alarms of devices that have left the cluster."""
@@ -266,10 +346,13 @@ class Board:
             (rule.text, place): {"place": place, "is_predicted": rule.is_predicted}
             for rule, place in self._places.items()
         }
-        return [
-            (device, text, attrs.asdict(evolve(state, late=None)) | parts[text, place])
-            for (device, text, place), state in found[:ALARMS_MAX]
-        ]
+        stored = []
+        for (device, text, place), state in found[:ALARMS_MAX]:
+            values = attrs.asdict(evolve(state, late=None)) | parts[text, place]
+            if record := self._records.get((device, text)):
+                values["record"] = attrs.asdict(record)
+            stored.append((device, text, values))
+        return stored
 
     def restore(self, stored: Iterable[tuple[Any, ...]], now_s: float) -> list[Change]:
         """Continue with what `encode` returned. Returns the end of alarms without a rule."""
@@ -279,6 +362,8 @@ class Board:
             known = {name: values[name] for name in _FIELDS if name in values}
             place = places.get((text, values.get("is_predicted")), values.get("place", 0))
             self._states[device, text, place] = State(**known | {"arrived_s": now_s})
+            if "record" in values:
+                self._records[device, text] = restore_record(values["record"])
         return self._drop_unruled()
 
     def _drop_unruled(self) -> list[Change]:
@@ -290,8 +375,13 @@ class Board:
         before = {key[:2]: self._shown(*key[:2]) for key in keys}
         for key in keys:
             del self._states[key]
-        ended = ((key, state) for key, state in before.items() if not self._shown(*key))
-        return [_change(*key, Step.ENDED, state) for key, state in ended if state]
+        ended = []
+        for (device, text), state in before.items():
+            if state is not None and not self._shown(device, text):
+                ended.append(self._ending(device, text, state))
+            elif not any((device, text, place) in self._states for place in (0, 1)):
+                self._records.pop((device, text), None)
+        return ended
 
 
 _FIELDS: Final = tuple(attrs.fields_dict(State))
@@ -319,7 +409,7 @@ def _change(device: str, rule: str, step: Step, state: State) -> Change:
     )
 
 
-def _show(text: str, state: State) -> Alarm:
+def _show(text: str, state: State, record: AlarmRecord | None) -> Alarm:
     assert state.since_s is not None
     quiet_s = state.row_s if state.is_quiet else None
-    return Alarm(rule=text, since_s=state.since_s, quiet_since_s=quiet_s)
+    return Alarm(rule=text, since_s=state.since_s, quiet_since_s=quiet_s, record=record)

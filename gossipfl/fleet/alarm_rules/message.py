@@ -12,8 +12,14 @@ from attrs import evolve, frozen
 from gossipfl.common.durations import SYMBOLS, WORDS, describe_duration
 from gossipfl.fleet.alarm_rules.board import REMOVED, RESTING, UNRULED, Change, Step
 from gossipfl.fleet.alarm_rules.lapse import Lapse, word_lapse
-from gossipfl.fleet.view import Silence, Silent
-from gossipfl.fleet.words import day_and_hour, describe_silence, name_sensors, since
+from gossipfl.fleet.view import AlarmRecord, Silence, Silent
+from gossipfl.fleet.words import (
+    day_and_hour,
+    describe_record,
+    describe_silence,
+    name_sensors,
+    since,
+)
 from gossipfl.tasks.live.deviations import (
     compared,
     describe_change,
@@ -84,11 +90,12 @@ def describe(
     """The fields of a message about the change. docs/reference/alarms.md lists them."""
     if isinstance(change, Change):
         if origin.hides_values:
-            change = evolve(change, measured=None, expected=None)
+            record = change.record and change.record.without_readings()
+            change = evolve(change, measured=None, expected=None, record=record)
         kind = "alarm"
         rule = change.rule
         since_s = change.since_s
-        until_s = change.row_s
+        until_s = change.until_s
         (title, body) = _word_alarm(change, now_s)
         facts = _facts(change)
     elif isinstance(change, Lapse):
@@ -110,6 +117,10 @@ def describe(
         facts["until_s"] = round(until_s)
         if until_s - since_s >= 1 and "way" not in facts:
             body += f" It lasted {_length(until_s - since_s)}, from {day_and_hour(since_s, now_s)}."
+        if isinstance(change, Change) and change.record:
+            course = describe_record(change.record, now_s, has_ended=True)
+            body += course and f" {course[0].upper()}{course[1:]}."
+            facts |= _facts_of_record(change.record)
     shown_until_s = max(since_s, until_s if change.step is Step.ENDED else now_s)
     place = {"machine": change.device, "since": round(since_s), "until": round(shown_until_s)}
     if place["since"] == place["until"] and change.step is not Step.ENDED:
@@ -253,6 +264,20 @@ def _facts(change: Change) -> dict[str, Any]:
     if change.fault:
         found |= {"word": change.fault.word, "is_sure": change.fault.is_sure}
     return {name: value for name, value in found.items() if value != ""}
+
+
+def _facts_of_record(record: AlarmRecord) -> dict[str, Any]:
+    """Those that are known at the end of an alarm."""
+    found = {
+        "column": record.column,
+        "unit": record.unit,
+        "value": record.value,
+        "extreme": record.extreme,
+        "extreme_s": record.extreme_s and round(record.extreme_s),
+        "crossings": record.crossings,
+        "gaps": [[round(since_s), round(until_s)] for since_s, until_s in record.gaps],
+    }
+    return {name: value for name, value in found.items() if value not in (None, "", [])}
 
 
 def _word_silence(change: SilenceChange, now_s: float) -> tuple[str, str]:

@@ -34,6 +34,7 @@ class Judged:
     holds, is_appended: see `Signals`.
     until_s: Unix time of the newest row of any sensor, if readings hold.
     values: f64[n], the readings that were judged, if they are known.
+    pauses: the stretches without rows that end with one of these, and were longer than usual.
     """
 
     times: Times
@@ -42,6 +43,7 @@ class Judged:
     is_appended: bool = False
     until_s: float | None = None
     values: Times | None = None
+    pauses: tuple[Span, ...] = ()
 
 
 def advance_rows(

@@ -15,6 +15,7 @@ from attrs import Factory, define
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.signals import SensorReadings, Signals
 from gossipfl.fleet.alarm_rules.rhythm import LEAST_S, OFTEN, TIMES, Rhythm, Times
+from gossipfl.fleet.alarm_rules.state import Span
 from gossipfl.fleet.view import Silence, Silent
 from gossipfl.tasks.live.predictions import AHEAD_S
 
@@ -30,6 +31,10 @@ CHANGES_MIN: Final = 30
 EXPORT_SPREAD: Final = 0.1
 # A pause that is long but still usual, such as a night, is judged again after this share of it.
 RECHECK: Final = 0.01
+# Calls are those of a program once they have come for STEADY_S without a pause of BREAK_S. A person
+# who teaches by hand stops sooner, and that is no fault.
+STEADY_S: Final = 3 * 3600.0
+BREAK_S: Final = 1200.0
 
 
 @define
@@ -39,6 +44,7 @@ class _Sensor:
     failed_s: that of the row that has called it unavailable since, in logs of changes.
     may_rest: it only reports changes, and has a value that can last, such as 0.
     readings, failures: its pauses, and the times for which it was unavailable.
+    newest_times: of the readings that came last, after that of the one before them.
     """
 
     newest_s: float
@@ -46,6 +52,7 @@ class _Sensor:
     may_rest: bool = False
     readings: Rhythm = Factory(Rhythm)
     failures: Rhythm = Factory(lambda: Rhythm(of_failures=True))
+    newest_times: Times = Factory(lambda: np.zeros(0))
 
     def add(self, signal: SensorReadings, *, holds: bool) -> None:
         is_new = signal.times >= self.newest_s
@@ -58,8 +65,8 @@ class _Sensor:
             edges = np.append([self.failed_s] if before[0] else [], edges)
             self.failures.add(edges[: len(edges) // 2 * 2 : 2], edges[1::2])
             self.failed_s = float(edges[-1]) if len(edges) % 2 else None
+        known = self.newest_times = np.append(self.newest_s, times[is_valid])
         if is_valid.any():
-            known = np.append(self.newest_s, times[is_valid])
             self.readings.add(known[:-1], known[1:])
             self.newest_s, last = float(known[-1]), values[is_valid][-1]
             self.may_rest = holds and bool(last in (0, 1) or self.readings.count < CHANGES_MIN)
@@ -68,14 +75,21 @@ class _Sensor:
 class SilenceWatch:
     """present: what is silent, as of the last `look`."""
 
-    def __init__(self, after_s: float | None, *, expects_rows: bool, stored: Any = None) -> None:
+    def __init__(
+        self, after_s: float | None, *, expects_rows: bool, has_log: bool = True, stored: Any = None
+    ) -> None:
         """after_s: seconds without rows that are a fault, or None for much longer than usual.
 
         expects_rows: the owner wants to know the present state of the machine.
+        has_log: False if all rows come from calls.
         stored: what `encode` returned in an earlier run. Other values are ignored.
         """
         self._after_s = after_s
         self._expects_rows = expects_rows
+        self._has_log = has_log
+        self._steady_s = 0.0  # for how long rows have arrived without a break
+        self._holds = False
+        self._newest_times: Times = np.zeros(0)  # see `_Sensor`
         self.present: tuple[Silence, ...] = ()
         self._rows = Rhythm()
         self._arrivals = Rhythm()
@@ -96,6 +110,8 @@ class SilenceWatch:
         """Take rows that have been read at this Unix time."""
         times = signals.times
         limit_s = wall_s + AHEAD_S
+        self._holds = signals.holds
+        self._newest_times = np.zeros(0)
         if len(times) and times[0] <= limit_s:  # others can be a glitch, or a weather forecast
             times = times[times <= limit_s]
         if len(times):
@@ -112,12 +128,33 @@ class SilenceWatch:
             if name in self._sensors:
                 self._sensors[name].add(signal, holds=signals.holds)
 
+    def pauses_of(self, column: str) -> tuple[Span, ...]:
+        """The stretches without a reading that the rows of the last `see` have ended.
+
+        They are longer than is usual while the source runs, so nights and weekends are among them.
+        """
+        if self._holds:  # a reading lasts while the logger writes any rows
+            times = self._newest_times
+            rhythm = self._rows
+        elif column in self._sensors:
+            times = self._sensors[column].newest_times
+            rhythm = self._sensors[column].readings
+        else:
+            return ()
+        long = np.flatnonzero(np.diff(times) > rhythm.patience_s())
+        return tuple(zip(times[long].tolist(), times[long + 1].tolist(), strict=True))
+
     def note_call(self, called_s: float | None) -> None:
         """A program has last brought a row at this Unix time."""
         if called_s is not None and self._arrived_s is not None and called_s > self._arrived_s:
-            self._arrivals.add(np.array([self._arrived_s]), np.array([called_s]))
+            self._add_arrival(self._arrived_s, called_s)
             self._arrived_s = called_s
             self.present = tuple(each for each in self.present if each.column)
+
+    def _add_arrival(self, before_s: float, arrived_s: float) -> None:
+        self._arrivals.add(np.array([before_s]), np.array([arrived_s]))
+        pause_s = max(0.0, arrived_s - before_s)
+        self._steady_s = self._steady_s + pause_s if pause_s < BREAK_S else 0.0
 
     def _add_rows(self, times: Times, limit_s: float, *, is_appended: bool) -> None:
         last_s = float(times[-1])
@@ -133,6 +170,7 @@ class SilenceWatch:
         known = times[times > self._newest_s]
         if math.isfinite(self._newest_s):
             known = np.append(self._newest_s, known)
+        self._newest_times = known
         if len(known):
             self._rows.add(known[:-1], known[1:])
             paused = np.flatnonzero(np.diff(known) > self._rows.patience_s(self._least_s))
@@ -146,8 +184,12 @@ class SilenceWatch:
     @property
     def is_live(self) -> bool:
         """Whether rows keep coming, so that they can fall silent."""
+        if self._after_s is not None:
+            return True
+        if not self._has_log:
+            return self._steady_s >= STEADY_S
         # A single addition can come from labelling more rows by hand.
-        return self._after_s is not None or self._grown >= (1 if self._expects_rows else 2)
+        return self._grown >= (1 if self._expects_rows else 2)
 
     def look(self, now_s: float, wall_s: float, written: Sequence[float]) -> None:
         """Update `present`, after `see` has got all new rows.
@@ -218,7 +260,7 @@ class SilenceWatch:
             return
         self._grown += self._is_fresh
         if not is_first:  # nothing is known about arrivals while the node was off
-            self._arrivals.add(np.array([before_s]), np.array([wall_s]))
+            self._add_arrival(before_s, wall_s)
 
     def _has_stopped(self, waited_s: float) -> bool:
         assert self._arrived_s is not None
@@ -257,7 +299,7 @@ class SilenceWatch:
             for name, each in self._sensors.items()
         ]
         present = [(each.source.value, each.since_s, each.column) for each in self.present]
-        times = self._newest_s, self._resumed_s, self._arrived_s
+        times = self._newest_s, self._resumed_s, self._arrived_s, self._steady_s
         return times, self._grown, self._rows.encode(), self._arrivals.encode(), sensors, present
 
     def _restore(self, stored: Any) -> None:
@@ -270,7 +312,8 @@ class SilenceWatch:
             for name, newest_s, failed_s, may_rest, readings, failures in sensors
         }
         self.present = tuple(Silence(Silent(kind), *rest) for kind, *rest in present)
-        self._newest_s, self._resumed_s, self._arrived_s = times
+        self._newest_s, self._resumed_s, self._arrived_s, *steady = times
+        self._steady_s = steady[0] if steady else 0.0
         self._grown = int(grown)
 
 

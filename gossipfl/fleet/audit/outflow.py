@@ -103,6 +103,8 @@ FLOWS: Final = (
          "predictions", Need.PREDICTIONS),
     Flow("Alarm rules, alarms with machine and time, and their acknowledgement", "viewers",
          "Report", "alarms", Need.PREDICTIONS),
+    Flow("When the readings of an alarm were missing or came back, and how often they crossed the "
+         "limit", "viewers", "Report", "predictions", Need.PREDICTIONS),
     Flow("Which machine has silent sensors, and since when", "viewers", "Vitals Report", "alarms"),
     Flow("The newest row's time", "viewers", "Vitals Report", "scores"),
     Flow("Quality, gain, numbers of classes and ranges from others, drift, problems with data, and "
@@ -133,8 +135,8 @@ FLOWS: Final = (
     Flow("Alarms, silences and lost rules, with names, times and words for faults", _RECEIVERS,
          f"{_NOTICES} monitoring/alarms/hook.py monitoring/alarms/apprise_service.py "
          "monitoring/alarms/program.py", need=Need.MESSAGES),
-    Flow("The column of an alarm, one reading, and its expected value", _RECEIVERS, "alarm.Change",
-         need=Need.VALUES),
+    Flow("The column of an alarm, the reading that raised it, its extreme, and the expected value",
+         _RECEIVERS, "alarm.Change", need=Need.VALUES),
     Flow("State, quality, problems, alarms, predictions, replies to calls, words, and "
          "today's energy of each step",
          "the MQTT broker and its clients", "monitoring/home_assistant/ runtime/mqtt/",

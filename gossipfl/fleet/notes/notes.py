@@ -2,13 +2,16 @@
 
 import shlex
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 from attrs import define, field, frozen
 
+from gossipfl.common.json_records import from_json
 from gossipfl.common.listing import escaped, shortened
 from gossipfl.fleet.notes.sentences import ANOMALY, INTERRUPTED, ROUND, SENTENCES, Sentence
-from gossipfl.fleet.words import day_and_hour, since, stretch
+from gossipfl.fleet.view import AlarmRecord
+from gossipfl.fleet.words import day_and_hour, describe_record, from_to, since, stretch
 from gossipfl.protocol.coordinator.fallback import NO_MEMBERS
 from gossipfl.tasks.live.deviations import describe_change, describe_sequel
 
@@ -22,6 +25,12 @@ _STARTS: Final = frozenset(
 _OF_DEVICE: Final = frozenset(
     {"data.opened", "data.arrived", "fallback.switched", "training.paused", "training.resumed"}
 )
+# Notes about many events, whose number says nothing.
+TRENDS: Final = (ROUND, "central.round")
+# Notes whose text says since when.
+_TIMED: Final = (*TRENDS, ANOMALY)
+# Problems whose end has a note of its own.
+_ENDS_APART: Final = ("alarm.began", "fault.seen")
 _MODES: Final = {
     "gossip": "with its neighbours",
     "central": "with a seed node, because it has too few neighbours",
@@ -43,6 +52,7 @@ class Note:
     day: as `day_of` returned it.  first_s, last_s: Unix time of the first and the last time.
     is_solved: whether a problem has ended.
     machine: the one that it is about, if the device has several.
+    remark: what follows its text in brackets, such as "2 times since 11:24", or "".
     """
 
     event: str
@@ -55,6 +65,7 @@ class Note:
     text: str
     advice: str
     machine: str = ""
+    remark: str = ""
 
 
 @define
@@ -92,6 +103,8 @@ class _Group:
             fields.update(drift=self.last["label_drift"], drift_feature="the target")
         if "{period}" in self.sentence.text:
             fields["period"] = _period(self.last)
+        if "{course}" in self.sentence.text:
+            fields["course"] = _course(self.last)
         if "{change}" in self.sentence.text:
             fields["change"] = describe_change(fields["columns"].partition(", ")[0], fields["way"])
             fields["sequel"] = describe_sequel(fields["way"])
@@ -112,8 +125,19 @@ class _Group:
             is_solved=self.is_solved,
             text=about + text,
             machine=machine,
+            remark=self._remark(),
             advice=_finish(advice[:1].upper() + advice[1:]),
         )
+
+    def _remark(self) -> str:
+        name = self.last["event"]
+        parts = []
+        if self.times > 1 and name not in _TIMED:
+            first_s = self.first["time_s"]
+            parts.append(f"{self.times:,} times since {since(first_s, first_s)}")
+        if self.is_solved and name not in _ENDS_APART:
+            parts.append("has ended")
+        return "; ".join(parts)
 
     def _is_problem(self) -> bool:
         expected = self.sentence.expected
@@ -259,6 +283,20 @@ def _period(event: Mapping[str, Any]) -> str:
     if start.rpartition(" ")[0] == end.rpartition(" ")[0]:
         return f"from {start} to {hour}"
     return f"from {start} to {'today ' * (end == hour)}{end}"
+
+
+def _course(event: Mapping[str, Any]) -> str:
+    """What follows the rule in a note about an alarm. The events of earlier releases lack it."""
+    now_s = event["time_s"]
+    has_ended = event.get("until_s") is not None
+    parts = [f"It held {from_to(event['since_s'], event['until_s'], now_s)}"] if has_ended else []
+    if event.get("crossings"):
+        with suppress(ValueError):
+            known = {name: value for name, value in event.items() if value is not None}
+            record = from_json(AlarmRecord, known)
+            parts.append(describe_record(record, now_s, has_ended=has_ended))
+    text = ", ".join(filter(None, parts))
+    return text and f"{'.' if has_ended else ','} {text}"
 
 
 def _quality(first: Mapping[str, Any], last: Mapping[str, Any]) -> str:

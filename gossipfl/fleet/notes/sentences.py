@@ -429,7 +429,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "group.waits": _problem("{problem}", "{advice}", solved_by=("group.resumed", *_GROUPED)),
     "group.resumed": Sentence("Its group trains again."),
     "groups.refused": _problem("A release of groups was refused: {reason}."),
-    "alarm.began": _problem("{peer}: {rule}.", about=_ALARM, solved_by=("alarm.ended",)),
+    "alarm.began": _problem("{peer}: {rule}{course}.", about=_ALARM, solved_by=("alarm.ended",)),
     "alarm.quiet": _problem(
         "{peer}: “{rule}” held last, but no new rows arrive.",
         "Check the sensor, and the program that writes its rows.",
@@ -437,7 +437,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         solved_by=("alarm.ended", "data.arrived"),
     ),
     "alarm.named": Sentence("{peer}: the alarm “{rule}” got the word “{word}”."),
-    "alarm.ended": Sentence("{peer}: “{rule}” has ended.", about=_ALARM),
+    "alarm.ended": Sentence("{peer}: “{rule}” has ended{course}.", about=_ALARM),
     "alarm.reminded": Sentence("{peer}: “{rule}” lasts, so {receiver} gets a reminder."),
     "alarm.acknowledged": Sentence("{peer}: “{rule}” was acknowledged."),
     "alarm.snoozed": Sentence("{peer}: a snooze holds back the messages about {rule}."),

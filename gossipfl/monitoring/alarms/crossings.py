@@ -2,12 +2,15 @@
 
 import math
 from collections.abc import Collection, Iterable, Mapping
-from typing import Final
+from typing import Any, Final
+
+import attrs
 
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import Rule
+from gossipfl.fleet.alarm_rules.record import restore_record
 from gossipfl.fleet.delivery.windows import joined
-from gossipfl.fleet.view import Alarm, Limit
+from gossipfl.fleet.view import Alarm, AlarmRecord, Limit
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictions import Stretch
@@ -18,6 +21,8 @@ KEPT: Final = "past alarms"
 KEPT_BEYOND: Final = "beyond limits"
 # Of each rule, so that a busy door does not push out a rare alarm.
 ENDED_MAX: Final = 100
+# Unix times at which an alarm began and ended, and its record.
+_Entry = tuple[float, float | None, AlarmRecord | None]
 
 
 class Crossings:
@@ -27,29 +32,43 @@ class Crossings:
         """texts: of all rules."""
         stored = dict(context.saved.kept.get(KEPT) or ())
         self._journal = context.journal
-        self._ended = {text: tuple(stored.get(text, ())) for text in texts}
+        self._ended = {text: tuple(map(_restore, stored.get(text, ()))) for text in texts}
 
     def note(self, changes: Iterable[Change], limits: Mapping[str, Rule]) -> None:
         """limits: the rules for readings by their text, each with its column as the subject."""
         ended = [each for each in changes if each.step is Step.ENDED and each.rule in limits]
         for each in ended:
-            stretch = each.since_s, max(each.since_s, each.row_s)
-            self._ended[each.rule] = (*self._ended[each.rule], stretch)[-ENDED_MAX:]
+            entry = each.since_s, each.until_s, each.record
+            self._ended[each.rule] = (*self._ended[each.rule], entry)[-ENDED_MAX:]
         if ended:
-            self._journal.put(Kept(KEPT, [*self._ended.items()], can_wait=True))
+            stored = [(text, [*map(_encode, entries)]) for text, entries in self._ended.items()]
+            self._journal.put(Kept(KEPT, stored, can_wait=True))
 
     def describe(self, limits: Mapping[str, Rule], present: Iterable[Alarm]) -> tuple[Limit, ...]:
         """limits: see `note`."""
-        lasting = {each.rule: ((each.since_s, None),) for each in present}
+        entries = dict(self._ended)
+        for each in present:
+            entries[each.rule] += ((each.since_s, None, each.record),)
         return tuple(
             Limit(
                 rule=text,
                 column=rule.subject,
                 value=None if rule.is_switch or rule.is_text else rule.limit,
-                alarms=(*self._ended[text], *lasting.get(text, ())),
+                alarms=tuple((since_s, until_s) for since_s, until_s, _ in entries[text]),
+                records=tuple(record for _, _, record in entries[text]),
             )
             for text, rule in limits.items()
         )
+
+
+def _encode(entry: _Entry) -> tuple[Any, ...]:
+    since_s, until_s, record = entry
+    return (since_s, until_s) if record is None else (since_s, until_s, attrs.asdict(record))
+
+
+def _restore(stored: tuple[Any, ...]) -> _Entry:
+    since_s, until_s, *record = stored
+    return since_s, until_s, restore_record(record[0]) if record else None
 
 
 class Beyond:

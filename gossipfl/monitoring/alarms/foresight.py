@@ -13,7 +13,6 @@ from gossipfl.fleet.alarm_rules.language import FORESEEN, Rule
 from gossipfl.fleet.alarm_rules.levels import Levels
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.predictions import Predictions
-from gossipfl.monitoring.alarms.readings import with_reading
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 
@@ -70,7 +69,7 @@ class Foresight:
             said = Prediction(target=part.subject, label=FORESEEN if due else "")
             row = NewestRow(row_s=wall_s, predictions=(said,))
             for change in self._board.look(name, row, now_s, [part]):
-                explained = with_reading(change, limit, float(paths[0][1][0]))
+                explained = _with_level(change, limit, float(paths[0][1][0]))
                 is_new = change.step is Step.BEGAN and due
                 changes.append(evolve(explained, due_s=float(min(due))) if is_new else change)
         return changes
@@ -92,3 +91,8 @@ class Foresight:
         if self._parts or self._context.saved.kept.get(KEPT):
             stored = [(text, each.encode()) for text, each in self._board.levels.items()]
             self._context.journal.put(Kept(KEPT, stored or None, can_wait=True))
+
+
+def _with_level(change: Change, rule: Rule, value: float) -> Change:
+    column = without_unit(rule.subject)
+    return evolve(change, column=column, unit=rule.unit, measured=float(f"{value:.7g}"))

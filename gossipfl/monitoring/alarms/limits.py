@@ -21,7 +21,6 @@ from gossipfl.fleet.alarm_rules.rows import Judged
 from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.alarms.binding import NAMED_MAX, Binding, NoSensor, bind
 from gossipfl.monitoring.alarms.inbox import WAITING_MAX, Inbox, Reading
-from gossipfl.monitoring.alarms.readings import with_reading
 from gossipfl.monitoring.alarms.senses import Doubts
 from gossipfl.monitoring.alarms.sensor_watch import watch_of_fault, watch_of_sensor
 from gossipfl.monitoring.alarms.watching import FormerColumn
@@ -57,7 +56,6 @@ class Limits:
         self._bound: dict[Rule, Binding] = {}
         self._faults: dict[Rule, ConfigError] = {}
         self._said: dict[Rule, type[ConfigError]] = {}
-        self._crossed: dict[Rule, tuple[Rule, float]] = {}  # the bound rule, and its reading
         self._former = former
         self._had_sensor = set[Rule]()
         self._inbox = Inbox.of(self._recorder.listener) if self._rules else Inbox()
@@ -290,7 +288,11 @@ class Limits:
         """The time in which the node was off counts neither for an alarm nor against it."""
         state = self._board.state(self._context.name, rule)
         if state is not None and state.row_s is not None and wall_s - state.row_s > GRACE_S:
-            unknown = Judged(times=np.array([state.row_s]), verdicts=np.full(1, UNKNOWN, np.int8))
+            unknown = Judged(
+                times=np.array([state.row_s]),
+                verdicts=np.full(1, UNKNOWN, np.int8),
+                values=np.full(1, math.nan),
+            )
             self._board.see(self._context.name, rule, unknown, now_s, wall_s)
 
     def _judge(
@@ -306,29 +308,25 @@ class Limits:
         name = self._context.name
         state = self._board.state(name, rule)
         if not readings and state and state.is_known and binding.track.value_at(wall_s) is None:
-            readings = [(wall_s, None)]  # the last one has expired
+            readings = [(_last_known_s(binding.track, wall_s), None)]
         times = np.maximum.accumulate(np.array([time_s for time_s, _ in readings], np.float64))
         if state and state.own_s is not None and state.own_s <= wall_s:
             times = np.maximum(times, state.own_s)  # a history ends after the first new reading
         values = np.array([binding.number(value) for _, value in readings], np.float64)
-        own = binding.rule
         verdicts = binding.rule.judge(values)
         rows = Judged(times=times, verdicts=verdicts, holds=True, is_appended=True, until_s=until_s)
-        changes = self._board.see(name, rule, evolve(rows, values=values), now_s, wall_s)
-        crossed = values[verdicts == 1]
-        if len(crossed) and not (own.is_switch or own.is_text):
-            value = crossed[-1 if rule.for_s else 0]
-            self._crossed[rule] = own, float(value)
+        rows = evolve(rows, values=values)
+        changes = self._board.see(name, rule, rows, now_s, wall_s, binding.rule)
         return self._explained(rule, changes)
 
     def _explained(self, rule: Rule, changes: list[Change]) -> list[Change]:
-        crossed = self._crossed.get(rule)
         old = self._bound[rule].track.retained
 
         def explain(began: Change) -> Change:
             if old and old.covers(began.since_s):
+                began = evolve(began, column="", unit="", measured=None)
                 return evolve(began, is_retained=True, stated_s=old.stated_s)
-            return with_reading(began, *crossed) if crossed else began
+            return began
 
         return [explain(each) if each.step is Step.BEGAN else each for each in changes]
 
@@ -356,3 +354,11 @@ class Limits:
                     self._context.observer.emit("alarm.untaught", rule=rule.text)
                 else:
                     self._context.observer.emit("alarm.unbound", rule=rule.text, reason=str(fault))
+
+
+def _last_known_s(track: Track, wall_s: float) -> float:
+    """Unix time from which a sensor counts as unread, now that its last reading has expired."""
+    reports_changes = track.holds or not track.is_number
+    if reports_changes and track.until_s < wall_s:  # it was known until its address went down
+        return track.until_s - GRACE_S
+    return min(track.at_s or wall_s, wall_s)

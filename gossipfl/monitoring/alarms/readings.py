@@ -10,7 +10,7 @@ from attrs import evolve
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.store.readings import Tailing
 from gossipfl.data.streaming.signals import SensorReadings, Signals
-from gossipfl.fleet.alarm_rules.board import Board, Change, Step
+from gossipfl.fleet.alarm_rules.board import Board, Change
 from gossipfl.fleet.alarm_rules.held import LogClock
 from gossipfl.fleet.alarm_rules.language import UNKNOWN, Rule, parse_silence
 from gossipfl.fleet.alarm_rules.lapse import Lapse, Watch
@@ -47,7 +47,12 @@ class Readings:
         places, known = context.saved.kept.get(KEPT) or (None, None)
         after_s = parse_silence(config.silence)
         self._is_off = after_s == math.inf
-        self._watch = SilenceWatch(after_s, expects_rows=_expects_rows(context), stored=known)
+        self._watch = SilenceWatch(
+            after_s,
+            expects_rows=_expects_rows(context),
+            has_log=not config.has_only_calls,
+            stored=known,
+        )
         self.reported = self._watch.present
         self._source = source
         self._after_s = after_s or LEAST_S
@@ -56,7 +61,6 @@ class Readings:
         self._clock = LogClock()
         self._doubts = Doubts(context)
         self._switches: dict[Rule, float] = {}  # the newest reading of each rule's switch
-        self._crossed: dict[Rule, float] = {}  # the last reading for which each rule has held
         if source is not None and (self._rules or not self._is_off):
             columns = source.schema.named_rules.items()
             sensors = [name for name, rule in columns if rule.kind != "clock"][:SENSORS_MAX]
@@ -126,9 +130,9 @@ class Readings:
             self._clock.see(signals, now_s, wall_s, is_history=self._is_history)
             for rule in self._rules:
                 rows = _judge(rule, signals, wall_s, is_history=self._is_history)
-                found = board.see(name, rule, rows, now_s, wall_s)
+                rows = evolve(rows, pauses=self._watch.pauses_of(rule.subject))
+                changes += board.see(name, rule, rows, now_s, wall_s)
                 signal = signals.columns.get(rule.subject, _NO_READINGS)
-                changes += self._explain(rule, found, signal)
                 if rule.is_switch and len(known := signal.values[~np.isnan(signal.values)]):
                     self._switches[rule] = float(known[-1])
         self._is_history = False
@@ -141,40 +145,15 @@ class Readings:
         self._watch.present = self._source.silences(self._watch.present, before, since_s)
         is_silent = any(each.source is Silent.ROWS for each in self.silences)
         for rule in self._rules:
-            found = board.prime(name, rule, now_s)
+            changes += board.prime(name, rule, now_s)
             if not is_silent and (passed := self._clock.passed(board.state(name, rule), now_s)):
-                found += board.see(name, rule, passed, now_s, wall_s)
-            changes += self._explain(rule, found)
+                changes += board.see(name, rule, passed, now_s, wall_s)
         return changes
-
-    def _explain(
-        self, rule: Rule, changes: list[Change], signal: SensorReadings | None = None
-    ) -> list[Change]:
-        """The changes, with the reading at which each alarm has begun."""
-        signal = signal or _NO_READINGS
-        holds = _verdicts(rule, signal) == 1
-        times = signal.times[holds]
-        values = np.append(self._crossed.get(rule, math.nan), signal.values[holds])
-        self._crossed[rule] = float(values[-1])
-        found = []
-        for change in changes:
-            value = values[np.searchsorted(times, change.row_s, side="right")]
-            is_number = not (rule.is_switch or rule.is_text or math.isnan(value))
-            is_known = change.step is Step.BEGAN and is_number
-            found.append(with_reading(change, rule, float(value)) if is_known else change)
-        return found
 
     def keep(self, *, can_wait: bool) -> None:
         known = None if self._is_off else self._watch.encode()
         stored = None if self._tail is None else (self._tail.encode(), known)
         self._context.journal.put(Kept(KEPT, stored, can_wait=can_wait))
-
-
-def with_reading(change: Change, rule: Rule, value: float) -> Change:
-    """The change with the reading at which a limit was crossed."""
-    column = without_unit(rule.subject)
-    measured = float(f"{value:.7g}")
-    return evolve(change, column=column, unit=rule.unit, measured=measured)
 
 
 def _verdicts(rule: Rule, signal: SensorReadings) -> Verdicts:

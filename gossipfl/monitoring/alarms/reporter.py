@@ -6,9 +6,10 @@ from typing import Final
 import trio
 from attrs import evolve
 
-from gossipfl.fleet.alarm_rules.board import REMOVED, UNRULED, Board, Change
+from gossipfl.fleet.alarm_rules.board import REMOVED, UNRULED, Board, Change, Step
 from gossipfl.fleet.alarm_rules.lapse import Lapse, Turn
 from gossipfl.fleet.delivery.notices import Notice
+from gossipfl.fleet.view import AlarmRecord
 from gossipfl.jobs.context import ALARMS
 from gossipfl.monitoring.alarms.outlets import Outlets
 from gossipfl.runtime.context import Context
@@ -50,14 +51,7 @@ class Reporter:
 
     def _emit(self, change: Notice) -> None:
         if isinstance(change, Change):
-            self._observer.emit(
-                f"alarm.{change.step.value}",
-                peer=change.device,
-                rule=change.rule,
-                since_s=round(change.since_s),
-                reason=_REASONS.get(change.cause),
-                word=change.fault.word if change.fault else None,
-            )
+            self._emit_change(change)
             return
         if isinstance(change, Lapse):
             self._emit_lapse(change)
@@ -69,6 +63,27 @@ class Reporter:
             source=silence.source.value,
             what=silence.column or _NAMES[silence.source],
             since_s=round(silence.since_s),
+        )
+
+    def _emit_change(self, change: Change) -> None:
+        record = change.record or AlarmRecord()
+        self._observer.emit(
+            f"alarm.{change.step.value}",
+            peer=change.device,
+            rule=change.rule,
+            since_s=round(change.since_s),
+            until_s=round(change.until_s) if change.step is Step.ENDED else None,
+            reason=_REASONS.get(change.cause),
+            word=change.fault.word if change.fault else None,
+            column=record.column or None,
+            value=record.value,
+            value_s=record.value_s,
+            unit=record.unit or None,
+            extreme=record.extreme,
+            extreme_s=record.extreme_s,
+            is_below=record.is_below or None,
+            crossings=record.crossings or None,
+            gaps=[[*each] for each in record.gaps] or None,
         )
 
     def _emit_lapse(self, lapse: Lapse) -> None:

@@ -39,11 +39,14 @@ READING_SHARE: Final = 0.2
 PAUSE_MAX_S: Final = 30.0
 # Seconds between two writes to the store without a change. Rows after the last one are read again.
 KEEP_S: Final = 300.0
-# The same for addresses while a duration runs, because their readings do not come again.
+# The same for addresses while a duration runs or an alarm is on, because their readings do not come
+# again.
 KEEP_LIVE_S: Final = 30.0
 # An alarm that begins and ends in rows that arrive together is shown for this time, so that
 # programs that poll the state notice it.
 BRIEF_S: Final = 90.0
+# Seconds between two writes of a record that changes, such as by each reading of a rising value.
+RECORD_S: Final = 1.0
 
 
 def _open_readings(
@@ -104,6 +107,8 @@ class Alarms:
         self._foresight = Foresight(context, self._board, predictions)
         self._interval_s = min(INTERVAL_S, context.config.folder_interval_s)
         self._brief: dict[str, tuple[float, Alarm]] = {}
+        self._kept_alarms = self._board.of(context.name)
+        self._record_s = -math.inf
         context.progress.silences = self._readings.silences
         self._reporter.report(
             compare(context.name, self._readings.reported, self._readings.silences)
@@ -196,7 +201,7 @@ class Alarms:
         self._is_fault_new.set()
 
     async def changed(self) -> None:
-        """Returns when an alarm or a silence has begun or ended."""
+        """Returns when an alarm or a silence has begun or ended, or a record has changed."""
         await self._changed.wait()
 
     async def run(self) -> None:
@@ -279,7 +284,7 @@ class Alarms:
                 await trio.sleep(INTERVAL_S)
                 running = self._board.count_downs()
                 now_s = trio.current_time()
-                if running != kept or (running and now_s - kept_s >= KEEP_LIVE_S):
+                if running != kept or (self._is_timed() and now_s - kept_s >= KEEP_LIVE_S):
                     self._reporter.store(can_wait=True)
                     kept = running
                     kept_s = now_s
@@ -325,6 +330,16 @@ class Alarms:
             found += self._watching.look(self._readings.watches(), self._predicted.served)
         return found
 
+    def _keep_records(self, now_s: float) -> bool:
+        """Store the present alarms if they have changed. Returns whether it did."""
+        alarms = self._board.of(self._context.name)
+        if alarms == self._kept_alarms or now_s - self._record_s < RECORD_S:
+            return False
+        self._kept_alarms = alarms
+        self._record_s = now_s
+        self._reporter.store(can_wait=True)
+        return True
+
     def _announce(self, changes: list[Change]) -> bool:
         """Returns whether anything has changed."""
         context = self._context
@@ -334,16 +349,21 @@ class Alarms:
             if change.step is Step.BEGAN and change.rule not in holding and self._applies(change):
                 alarm = Alarm(rule=change.rule, since_s=change.since_s)
                 self._brief[change.rule] = now_s + BRIEF_S, alarm
+            elif change.step is Step.ENDED and change.rule in self._brief:
+                until_s, alarm = self._brief[change.rule]
+                if alarm.since_s == change.since_s:
+                    self._brief[change.rule] = until_s, evolve(alarm, record=change.record)
         silences = compare(context.name, context.progress.silences, self._readings.silences)
         context.progress.silences = self._readings.silences
-        self._reporter.report([*silences, *self._find_lapses(), *changes])
-        if changes:
+        if changes:  # the report then stores both safely
             self._crossings.note(changes, self._readings.limits)
+        self._reporter.report([*silences, *self._find_lapses(), *changes])
+        has_news = self._keep_records(now_s)
         if self._beyond.look(self.desk.windows):
             self._note_beyond()
         if context.job.recorder and any(each.step is Step.BEGAN for each in changes):
             context.job.recorder.save_soon()
-        if silences or changes:
+        if silences or changes or has_news:
             self._changed.set()
             self._changed = trio.Event()
         return bool(silences or changes)

@@ -3,7 +3,7 @@
 import json
 import math
 import zlib
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -17,8 +17,9 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.plain_words import in_words, way_of
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.streaming.curves import Curves
-from gossipfl.fleet.view import Limit
+from gossipfl.fleet.view import Limit, SensorView
 from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes, say
+from gossipfl.monitoring.page.newest import SHOWS_READINGS, find_sensors
 from gossipfl.monitoring.page.spectrograms import find_spectrograms
 from gossipfl.tasks.expected_range import expected_range, hour_of
 from gossipfl.tasks.live.deviations import compared, describe_change
@@ -42,6 +43,7 @@ class MachinePast:
     """recent: the last weeks, which show what is expected.  wanted: the requested rows.
 
     labelled: Unix times of the stretches that people have called faults.
+    sensors: see `find_sensors`.
     """
 
     recent: Curves
@@ -50,6 +52,7 @@ class MachinePast:
     faults: Sequence[Recognised] = ()
     labelled: Sequence[tuple[float, float]] = ()
     limits: Sequence[Limit] = ()
+    sensors: Mapping[str, SensorView] = attrs.Factory(dict)
 
 
 # (machine, since, until) -> None if there is no such machine
@@ -108,28 +111,64 @@ def describe_curves(
     unusual: list[Episode | Recognised] = [*past.episodes, *past.faults]
     events = [(each.since_s, each.until_s or math.inf) for each in unusual]
     expected = expected_range(recent, [*events, *past.labelled])
+    find = Names(curves.names).find
+    limited = [(find(x.column) or find(without_unit(x.column)), x) for x in past.limits]
+    sensors = find_sensors(curves, past.sensors)
     columns = []
     for place, name in enumerate(curves.names):
         lanes = {key: each[:, place] for key, each in reduced.items()}
         if name in recent.names:
             lanes |= _widest(expected[:, :, recent.names.index(name)], times, step_s)
         about = {"name": name, "unit": curves.units[place], "kind": curves.kinds[place]}
-        rounded = _rounded(lanes | {"newest": curves.values[-1:, place].astype(np.float64)})
-        columns.append({**about, **rounded, "newest": next(iter(rounded["newest"]), None)})
+        rounded = _rounded(lanes)
+        if curves.kinds[place] in SHOWS_READINGS:
+            own = [limit for column, limit in limited if column == name]
+            _add_alarms(rounded, own, start_s, step_s)
+        sensor, newest = sensors.get(name, (None, None))
+        if newest is None and len(curves.times):
+            newest = float(curves.values[-1, place])
+        present = {"newest": _exact(newest), "sensor": sensor and attrs.asdict(sensor)}
+        columns.append(about | rounded | present)
     first_s, last_s = recent.times[[0, -1]].tolist() if len(recent.times) else (None, None)
     episodes = [*map(_describe_episode, past.episodes)]
     faults = [*map(attrs.asdict, past.faults)]
-    find = Names(curves.names).find
-    limits = [
-        attrs.asdict(each) | {"column": find(each.column) or find(without_unit(each.column))}
-        for each in past.limits
-    ]
+    limits = [attrs.asdict(limit) | {"column": column} for column, limit in limited]
     return {
         **{"since_s": since_s, "until_s": until_s, "first_s": first_s, "last_s": last_s},
         **{"start_s": start_s, "step_s": step_s},
         **{"columns": columns, "episodes": episodes, "faults": faults, "limits": limits},
         "spectrograms": [*map(attrs.asdict, find_spectrograms(curves.names))],
     }
+
+
+def _exact(value: float | None) -> float | None:
+    """With all digits of a float32, because fewer can be on the other side of a limit."""
+    return None if value is None or math.isnan(value) else float(f"{value:.7g}")
+
+
+def _add_alarms(
+    lanes: dict[str, list[float | None]], limits: Sequence[Limit], start_s: float, step_s: float
+) -> None:
+    """Widen the points of a column to the readings of its alarms.
+
+    A recorded row has one value, so it lacks a peak that has lasted for seconds.
+    """
+    means = lanes["mean"]
+    records = [record for limit in limits for record in limit.records if record]
+    readings = [(each.value_s, each.value) for each in records]
+    readings += [(each.extreme_s, each.extreme) for each in records]
+    for time_s, value in readings:
+        if time_s is None or value is None:
+            continue
+        place = math.floor((time_s - start_s) / step_s + 0.5)
+        if not 0 <= place < len(means) or value == means[place]:
+            continue
+        for key, choose in (("min", min), ("max", max)):
+            lane = lanes.setdefault(key, [*means])
+            known = lane[place]
+            lane[place] = value if known is None else choose(known, value)
+        if means[place] is None:
+            means[place] = value
 
 
 def _describe_episode(episode: Episode) -> dict[str, Any]:

@@ -241,3 +241,19 @@ def test_a_column_that_is_no_longer_read_is_no_silent_sensor():
     logger.watch.restrict({"air", "wet"})
     logger.follow(1000, 3000, 20, air=times)
     assert [column for _, column in logger.found] == ["wet"]
+
+
+@pytest.mark.parametrize(
+    ("hours", "after_s", "is_silent"), [(2, None, False), (4, None, True), (1, 600.0, True)]
+)
+def test_calls_are_expected_only_from_a_program_or_on_request(hours, after_s, is_silent):
+    caller = Logger()
+    caller.watch = SilenceWatch(after_s, expects_rows=True, has_log=False)
+    for start_s in (0.0, (hours + 1) * HOUR_S):
+        for now_s in np.arange(start_s, start_s + hours * HOUR_S, MINUTE_S):
+            caller.look(now_s, air=[now_s])
+    stored = msgpack.unpackb(msgpack.packb(caller.watch.encode()))
+    caller.watch = SilenceWatch(after_s, expects_rows=True, has_log=False, stored=stored)
+    for waited_s in (MINUTE_S, HOUR_S):
+        caller.look(now_s + waited_s)
+    assert bool(caller.watch.present) == is_silent

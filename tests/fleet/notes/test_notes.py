@@ -23,6 +23,7 @@ DAY_S = 86_400
 DATED = (ANOMALY, "label.given", "label.corrected", "fault.suspected", "fault.seen")
 MADE = {ROUND: {"quality"}} | {name: {"period"} for name in DATED}
 MADE["anomaly.changed"] = {"change", "sequel", "period"}
+MADE |= {name: {"course"} for name in ("alarm.began", "alarm.ended")}
 FIELD = re.compile(r"\{(?:first_)?(\w+)\}")
 # The names that the source composes.
 COMPOSED = {

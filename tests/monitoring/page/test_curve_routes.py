@@ -9,6 +9,7 @@ import pytest
 import trio
 
 from gossipfl.data.streaming.curves import Curves
+from gossipfl.fleet.view import AlarmRecord, Limit, SensorView
 from gossipfl.monitoring.page.curve_routes import MachinePast, curve_routes, describe_curves
 from gossipfl.monitoring.page.messages import Request
 from gossipfl.tasks.live.predictions import Episode
@@ -103,3 +104,22 @@ def test_a_month_of_ten_columns_takes_less_than_100_kb() -> None:
 def test_a_wrong_stretch_is_refused(query) -> None:
     assert get(Curves(), query).status == HTTPStatus.BAD_REQUEST
     assert get(Curves(), {"name": "other"}).status == HTTPStatus.NOT_FOUND
+
+
+def test_a_curve_reaches_the_extreme_of_an_alarm_that_no_row_has() -> None:
+    since_s = NOW_S - 610
+    record = AlarmRecord(value=8.004, value_s=since_s - 60, extreme=9.4, extreme_s=since_s)
+    limit = Limit(rule="c0 > 8", column="c0", value=8, alarms=((since_s, None),), records=(record,))
+    found = shown(curves(np.full(len(TIMES), 5.0)), 3600, limits=[limit])
+    (column,) = found["columns"]
+    assert sorted({*column["max"]} - {None}) == [5, 8.004, 9.4]
+    assert found["start_s"] + found["step_s"] * column["max"].index(9.4) == NOW_S - 600
+
+
+def test_the_newest_value_is_the_present_reading_in_the_unit_of_the_curve() -> None:
+    given = curves(np.full(len(TIMES), 8.0004))
+    assert shown(given, 3600)["columns"][0]["newest"] == 8.0004
+    sensor = SensorView(name="plug", value=2.5, unit="kW", text="", reading_s=0, is_recorded=True)
+    (column,) = shown(given, 3600, sensors={"c0": sensor})["columns"]
+    assert column["newest"] == 2500
+    assert column["sensor"] == {"name": "plug", "factor": 1000, "offset": 0}

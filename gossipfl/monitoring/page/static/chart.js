@@ -10,14 +10,19 @@ const FOOT = 19;
 const TOP = 5;
 // A limit widens the scale if it has an alarm in view, or is at most so many times the span of the curve away from it.
 const LIMIT_SPANS = 4;
+// Significant digits of a reading.
+const DIGITS_MAX = 7;
 const SWITCH = { low: 0, high: 1, ticks: [], digits: 2 };
 const COMPASS = { low: 0, high: 360, ticks: [0, 90, 180, 270, 360].map((each) => [each, String(each)]), digits: 0 };
 
 /**
  * column: name, unit, kind, and the points `mean`, with `min`, `max`, `low` and `high` if they are known. null is a gap.
- * grid: `start_s` and `step_s` of the points.  limits: each has a `rule`, its `value` or null, and its `alarms`.
+ * grid: `start_s` and `step_s` of the points.  limits: each has a `rule`, its `value` or null, its `alarms` and their `records`.
  */
 export class Chart {
+  // The records of the alarms whose extreme is in view.
+  extremes = [];
+
   constructor() {
     this.name = html("strong", {});
     this.unit = html("span", { class: "more" });
@@ -58,10 +63,14 @@ export class Chart {
     const isSeen = ([since_s, until_s]) => since_s <= view.until_s && (until_s ?? Infinity) >= view.since_s;
     const near = this.limits.filter(({ value, alarms }) => alarms.some(isSeen) || (value >= least - reach && value <= most + reach));
     all.push(...near.map(({ value }) => value));
+    // The extreme of an alarm is what the owner looks for, however far it is from the other readings.
+    this.extremes = this.limits.flatMap(({ records }) => records).filter((record) => record?.extreme_s && isSeen([record.extreme_s, record.extreme_s]));
+    all.push(...this.extremes.map(({ extreme }) => extreme));
     this.scale = this.isSwitch ? SWITCH : kind === "angle" ? COMPASS : valueScale(Math.min(...all), Math.max(...all));
     this.isEmpty = !values.length;
     this.hasWild = !this.isSwitch && values.some((each) => each < this.scale.low || each > this.scale.high);
     this.isConstant = !this.isEmpty && values.every((each) => each === values[0] && !(this.isSwitch && each % 1));
+    this.constant = this.isConstant ? values[0] : null;
     this.summary = this.isEmpty ? "no readings"
       : this.isSwitch && this.isConstant ? `always ${this.write(values[0])}`
       : this.isSwitch ? `on ${share(means.reduce((sum, each) => sum + each) / means.length)} of the time`
@@ -81,8 +90,8 @@ export class Chart {
   }
 
   /** Writes the values at a time above the curve. Without a time, writes the range of the view, and the newest value if it follows that. */
-  tell(time_s, followsNewest = false) {
-    let newest = followsNewest ? this.column.newest : null;
+  tell(time_s, followsNewest = false, sensors = []) {
+    let newest = followsNewest ? this.findNewest(sensors) : null;
     const place = time_s === null ? -1 : this.placeOf(time_s);
     const [mean, min, max, low, high] = ["mean", "min", "max", "low", "high"].map((key) => this.column[key]?.[place] ?? null);
     // The last row of a switch that has just changed does not show which way.
@@ -91,9 +100,18 @@ export class Chart {
       !this.isSwitch && low !== null && high !== null && `expected ${this.range(low, high)}`,
       !this.isSwitch && min !== max && `was ${this.range(min, max)} · mean`,
     ];
+    const isAlways = this.isConstant && this.write(newest) === this.write(this.constant);
     // "last 0 h" would read as a span of time.
-    setText(this.more, time_s !== null ? details.filter(Boolean).join(" · ") : newest === null ? this.summary : this.isConstant ? "always" : `${this.summary} · newest:`);
+    setText(this.more, time_s !== null ? details.filter(Boolean).join(" · ") : newest === null ? this.summary : isAlways ? "always" : `${this.summary} · newest:`);
     setText(this.value, time_s === null ? this.write(newest) : this.write(mean) || "no reading");
+  }
+
+  /** The present reading of the column's sensor, which is ahead of the rows. null while it has none. */
+  findNewest(sensors) {
+    const { sensor, newest } = this.column;
+    const value = sensor ? sensors.find(({ name }) => name === sensor.name)?.value : undefined;
+    if (value === undefined || typeof value === "string") return newest;
+    return value === null ? null : value * sensor.factor + sensor.offset;
   }
 
   write(value) {
@@ -102,8 +120,13 @@ export class Chart {
     return `${this.number(value)} ${this.column.unit}`.trim();
   }
 
+  /** With the digits of the scale, or with more if rounding would reach or cross a limit. */
   number(value) {
-    return String(Number(value.toFixed(this.scale.digits))).replace(/^-/, "−");
+    const exact = Number(value.toPrecision(DIGITS_MAX));
+    const keepsSides = (rounded) => this.limits.every((limit) => Math.sign(rounded - limit.value) === Math.sign(exact - limit.value));
+    let digits = this.scale.digits;
+    while (digits < 2 * DIGITS_MAX && !keepsSides(Number(value.toFixed(digits)))) digits += 1;
+    return String(Number(value.toFixed(digits))).replace(/^-/, "−");
   }
 
   range(low, high) {
@@ -140,7 +163,19 @@ export class Chart {
     if (this.isSwitch) this.drawSwitch(sheet);
     else this.drawCurve(sheet);
     this.drawLimits(sheet);
+    this.markExtremes(sheet);
     if (this.hasWild) this.markWild(sheet);
+  }
+
+  /** A dot on the point that has the extreme of an alarm. */
+  markExtremes({ pen, x, y, use }) {
+    const { start_s, step_s } = this.grid;
+    use("bad");
+    for (const { extreme, extreme_s } of this.extremes) {
+      pen.beginPath();
+      pen.arc(x(start_s + (this.placeOf(extreme_s) + 0.5) * step_s), y(extreme), 3, 0, 2 * Math.PI);
+      pen.fill();
+    }
   }
 
   /** A limit beyond the scale is only named, at the edge. */

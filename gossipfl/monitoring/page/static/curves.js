@@ -46,6 +46,7 @@ export class Curves {
   charts = new Map();
   spectrograms = new Map();
   stretches = [];
+  sensors = [];
   data = null;
   readAt = -Infinity;
 
@@ -147,9 +148,14 @@ export class Curves {
   }
 
   /** reading_s: of the newest row.  event: the present one, or null.  stretch: one to show, or null. */
-  follow({ reading_s, alarms }, event, stretch) {
+  follow({ reading_s, alarms, sensors }, event, stretch) {
     this.reading_s = reading_s;
+    this.sensors = sensors;
+    this.drawOverlay();
     const rules = JSON.stringify(alarms.map(({ rule }) => rule));
+    const records = JSON.stringify(alarms.map(({ record }) => record));
+    if (records !== this.records) this.expectNews(REFRESH_S[0] + 2);
+    this.records = records;
     if (event?.since_s !== this.event?.since_s || rules !== this.rules) {
       this.readAt = -Infinity;
       if (event && this.canReorder()) {
@@ -179,8 +185,8 @@ export class Curves {
   }
 
   /** The device needs some seconds to follow a lesson, or to find the other stretches that a new label fits. */
-  expectNews() {
-    this.expectsUntil = performance.now() / 1000 + STUDY_S;
+  expectNews(length_s = STUDY_S) {
+    this.expectsUntil = Math.max(this.expectsUntil ?? 0, performance.now() / 1000 + length_s);
   }
 
   /** Only one request is under way, so a slow device gets no queue, and an old answer never replaces a newer one. */
@@ -350,7 +356,7 @@ export class Curves {
     if (this.marked) this.place(this.mark, this.marked);
     this.cursor.hidden = cursor_s === null;
     if (cursor_s !== null) this.place(this.cursor, { since_s: cursor_s, until_s: cursor_s });
-    for (const chart of this.shown ?? []) chart.tell(cursor_s, this.until_s === null);
+    for (const chart of this.shown ?? []) chart.tell(cursor_s, this.until_s === null, this.sensors);
     this.bar.tell(this.shown?.some(({ isMerged }) => isMerged));
   }
 }

@@ -117,8 +117,7 @@ function showNotes(element, notes) {
 }
 
 function describe(note) {
-  // The end of an alarm or a fault has a note of its own.
-  const more = note.is_solved && !["alarm.began", "fault.seen"].includes(note.event) ? " (has ended)" : "";
+  const more = note.remark && ` (${note.remark})`;
   return html(
     "li", { class: note.is_problem ? "problem" : null },
     html("time", { datetime: new Date(note.last_s * 1000).toISOString() }, clock(note.last_s)),

@@ -4,6 +4,7 @@ import { linkTo } from "./address.js";
 import { arrange, button, html, prose, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
 import { isUnusual, stuckAt } from "./prediction.js";
+import { describeRecord } from "./record.js";
 import { get, offers } from "./server.js";
 import { duration, instant, now, period, since } from "./words.js";
 
@@ -26,7 +27,9 @@ export function presentEvent({ predictions, fault, alarms }) {
 
 /** The stretches in which limits had an alarm. */
 export function alarmsOf(limits) {
-  return limits.flatMap(({ rule, column, alarms }) => alarms.map(([since_s, until_s]) => ({ rule, column, since_s, until_s })));
+  return limits.flatMap(({ rule, column, alarms, records }) => alarms.map(([since_s, until_s], place) => (
+    { rule, column, since_s, until_s, record: records[place] ?? null }
+  )));
 }
 
 export class Events {
@@ -112,7 +115,8 @@ export class Events {
     const isStuck = entry.way === "frozen";
     const sequel = isStuck ? "counts as missing until its reading moves" : "taken as the new level";
     const amount = measured && `${measured}${unit && `\u00a0${unit}`}`;
-    const detail = isStuck ? stuckAt(amount, is_increase)
+    const detail = entry.rule ? describeRecord(entry.record, until_s !== null)
+      : isStuck ? stuckAt(amount, is_increase)
       : expected && `${way ? "at first" : column}: ${is_increase ? `added ${amount} in one row, expected ${expected}` : `expected ${expected}, was ${amount}`}`;
     const isLabel = "number" in entry;
     // The end of a change is not known, only that of its alarm.

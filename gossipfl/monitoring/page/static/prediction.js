@@ -2,6 +2,7 @@
 
 import { colourOf, drawDay, hours, isClass, isPast, rangeOf } from "./day.js";
 import { html, prose } from "./elements.js";
+import { describeRecord } from "./record.js";
 import { isCurrent, percent, reading, since, withoutUnit } from "./words.js";
 
 /** A line in words for one of a device's predictions, with the last day beside it. */
@@ -96,9 +97,10 @@ export function showAnswer({ answer }) {
 
 /** A line for each alarm that holds now. */
 export function showAlarms(alarms) {
-  return alarms.map(({ rule, since_s, quiet_since_s }) => html(
+  return alarms.map(({ rule, since_s, quiet_since_s, record }) => html(
     "p", { class: "alarm" }, html("strong", {}, "Alarm"), ` since ${since(since_s)}: ${rule}`,
-    quiet_since_s ? `, but no new rows since ${since(quiet_since_s)}` : "",
+    describeRecord(record) && `, ${describeRecord(record)}`,
+    quiet_since_s && !record?.unread_s ? `, but no new rows since ${since(quiet_since_s)}` : "",
   ));
 }
 
