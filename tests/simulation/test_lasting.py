@@ -48,7 +48,7 @@ async def test_a_restart_without_a_definition_repeats_no_alarm_of_a_machine(
         cluster.start(node)
         start_s = 1_709_287_200
         found = [(each.column, each.value, each.alarms) for each in limits()]
-        assert found == [("air", 8, ((start_s, start_s + 60),)), ("air", 8, ((start_s, None),))]
+        assert found == [("air", 8, ((start_s, start_s + 120),)), ("air", 8, ((start_s, None),))]
         assert len(node.found("alarm.began")) == 2
 
 
