@@ -7,6 +7,7 @@ import msgpack
 import numpy as np
 import pytest
 import trio
+from attrs import evolve
 
 from gossipfl.cli.output.machine_list import _describe_alarm
 from gossipfl.fleet.alarm_rules.board import Board, Step
@@ -18,6 +19,7 @@ from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.fleet.report import DeviceReport, MachineReport, decode_report, encode_report
 from gossipfl.fleet.view import GAPS_MAX, Alarm, AlarmRecord, Condition, DeviceView
 from gossipfl.monitoring.alarms.crossings import KEPT
+from gossipfl.tasks.live.predictions import NewestRow, Prediction
 from tests.monitoring.alarms import test_readings as files
 from tests.monitoring.alarms.test_live import node
 from tests.monitoring.alarms.test_readings import NOW_S, at, changes, fridge, rng
@@ -213,3 +215,21 @@ def test_viewers_get_the_times_of_a_record_and_no_reading():
     ):
         assert "9.4" not in text
         assert "11.3" not in text
+
+
+def test_the_record_of_the_readings_outlasts_them_while_a_prediction_keeps_the_alarm_on():
+    rule = evolve(WARM, is_predicted=True, measured_s=0.0)
+    predicted, measured = rule.parts
+    board = Board([rule])
+
+    def predict(minute, value):
+        row = NewestRow(
+            row_s=NOW_S + 60 * minute, predictions=(Prediction(target="air", value=value),)
+        )
+        return board.look("a", row, 0.0, [predicted])
+
+    (began,) = predict(0, 9.0)
+    assert (began.record, judge(board, measured, [12, *[5] * 7])) == (None, [])
+    (ended,) = (change for minute in range(20, 40) for change in predict(minute, 9 * (minute < 25)))
+    assert (ended.record.value, ended.record.extreme) == (None, 12)
+    assert ended.until_s == NOW_S + 60 * 24

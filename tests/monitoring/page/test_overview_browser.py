@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from gossipfl.fleet.timeline import Curve, Point, Timeline
-from gossipfl.fleet.view import Alarm, Condition, Limit
+from gossipfl.fleet.view import Alarm, AlarmRecord, Condition, Limit
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.browser import PROGRAM, open_browser
@@ -182,3 +182,21 @@ async def test_a_filter_ends_with_its_last_device_and_wide_names_stay_in_the_pic
         )
         assert len(names) == len(devices)
         assert all(left <= start < end <= right for start, end in names)
+
+
+async def test_the_list_has_each_alarm_that_has_ended_with_its_record() -> None:
+    rooms = Rooms()
+    gap = ICED_S + 60, ICED_S + 300
+    record = AlarmRecord(
+        unit="°C", value=9.4, value_s=ICED_S, extreme=31.5, extreme_s=gap[0], gaps=(gap,)
+    )
+    alarms = (ICED_S - 3600, ICED_S - 3000), (ICED_S, gap[1])
+    records = None, evolve(record, until_s=gap[1])
+    rooms.limits = (Limit(rule="air > 8", column="air", value=8, alarms=alarms, records=records),)
+    async with showing(rooms, "#room2", width=360) as tab:
+        entries = [each for each in await tab.run(visible("li")) if "air > 8" in each]
+        assert ["raised by" in each for each in entries] == [True, False]
+        assert "5 minraised by 9.4\u00a0°C, highest 31.5\u00a0°C at " in entries[0]
+        assert "no readings from" in entries[0]
+        assert "within the limit" not in entries[0]
+        assert "to 31.5" in await tab.run("document.querySelector('[aria-label^=air]').ariaLabel")
