@@ -50,14 +50,14 @@ def ask_here(own: OwnNode, rows: Any, options: "Options") -> Any:
     calls = own[0].present_calls()
     if calls is None:
         return None
-    is_batch = isinstance(rows, list)
-    batch = rows if is_batch else [rows]
+    batch = rows if type(rows) is list else [rows]
     replies: Any = calls.answer_rows(batch, options, THREADS_BURST_S)
-    if not isinstance(replies, list):
+    if type(replies) is not list:
         replies = replies and _after_pause(partial(calls.answer_rows, batch, options))
-    if is_batch or replies is None:
+    if batch is rows or replies is None:
         return replies
-    return unless_refused(replies[0]) if "error" in replies[0] else replies[0]
+    (reply,) = replies
+    return unless_refused(reply) if "error" in reply else reply
 
 
 def find_published(own: OwnNode, task: Any, machine: Any) -> "Published | None":

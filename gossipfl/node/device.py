@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Protocol
 
 import numpy as np
 import trio
@@ -14,7 +14,7 @@ from gossipfl.cluster.draft import CHIP_OFFER, Draft
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.systems.memory import return_unused
-from gossipfl.config import CLASS_KEYS, USUAL_INTERVAL_S, NodeConfig
+from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
 from gossipfl.data.readers.shared_parses import release_parses
 from gossipfl.errors import ConfigError, GossipFLError, Untrusted
 from gossipfl.fleet.join_wait import JoinWait
@@ -380,7 +380,9 @@ class Device(OpenedDevice):
                 cluster=self.manifest.cluster,
                 private=", ".join(self.manifest.private) or None,
                 kernels=engine.NAME,
-                **_own_classes(config),
+                selection=config.selection and shared_name(config.selection),
+                rule=config.rule and shared_name(config.rule),
+                scheme=config.scheme and shared_name(config.scheme),
                 resumed_rounds=saved.model.rounds if saved.model else 0,
             )
         return JobContext(
@@ -472,9 +474,3 @@ async def _return_unused_soon() -> None:
     await trio.sleep(TIDY_S)
     release_parses()
     return_unused()
-
-
-def _own_classes(config: NodeConfig) -> dict[str, Any]:
-    """The selection, the rule and the scheme that the owner has given, without their paths."""
-    given = {key: getattr(config, key) for key in CLASS_KEYS}
-    return {key: shared_name(value) for key, value in given.items() if value}

@@ -5,11 +5,11 @@ Names are the cluster's. `FileFormat.own` translates them to those of a device.
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final
 from weakref import WeakKeyDictionary
 
 import numpy as np
-from attrs import evolve, frozen
+from attrs import define, evolve, frozen
 
 from gossipfl.answers.assessing.columns import Columns
 from gossipfl.answers.assessing.doubt import (
@@ -44,7 +44,8 @@ class Reasons:
     contributions: Float64Array
 
 
-class RowAssessment(NamedTuple):
+@define
+class RowAssessment:
     """One row of an `Assessment`. Without an interval, `low` and `high` are empty.
 
     likeliest: the place of that class.  reasons: of this row alone.

@@ -9,6 +9,7 @@ from http import HTTPStatus
 from typing import Any
 
 import numpy as np
+from attrs import evolve
 
 from gossipfl.answers.assessing.assessment import (
     Reasons,
@@ -157,7 +158,7 @@ class Answerer:
     def _with_reasons(self, assessed: RowAssessment, inputs: Float32Array) -> RowAssessment:
         try:
             with np.errstate(all="ignore"):
-                return assessed._replace(reasons=explain(self.base, inputs[None], self.outputs))
+                return evolve(assessed, reasons=explain(self.base, inputs[None], self.outputs))
         except ConfigError as error:
             raise Refusal("explain", str(error), UNFIT) from None
 

@@ -1,9 +1,10 @@
 """Makes a model's inputs from readings by name, as the device's own files are read."""
 
 from collections.abc import Sequence
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import numpy as np
+from attrs import define
 
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.listing import first_names
@@ -41,7 +42,8 @@ RENAMED: Final = (
 )
 
 
-class Examples(NamedTuple):
+@define(eq=False)
+class Examples:
     """inputs: f32[n, inputs].  states: u8[n, columns], of the cells in each newest row.
 
     ignored: the keys of each that are no inputs.
@@ -111,9 +113,10 @@ class Reader:
                 continue
             ignored.append(plan.ignored)
             if (block := blocks.get(plan.spelling)) is None:
-                block = blocks[plan.spelling] = [], [], []
-            block[0].append(place)
-            block[1].extend(cells)
+                block = blocks[plan.spelling] = [place], cells, []
+            else:
+                block[0].append(place)
+                block[1].extend(cells)
             if time_s is not None:
                 block[2].append(time_s)
         return self._convert(blocks, scale, ignored, refusals)

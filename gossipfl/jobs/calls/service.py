@@ -1,7 +1,6 @@
 """The calls of a running node: finds the model that each is for, and limits their load."""
 
 import math
-import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
@@ -57,20 +56,19 @@ class Load:
 
     def __init__(self) -> None:
         self._paid_s = -math.inf  # when the rate has made up for all requests so far
-        self._paying = threading.Lock()
         self._now_s = trio.lowlevel.current_clock().current_time
         self._turn = QuickLock()
         self._queued = 0
         self._free_s = -math.inf
 
     def admit(self, requests: int, burst_s: float = BURST_S) -> None:
-        """Any thread can call this."""
+        """Any thread can call this. It has no lock, because a lost count does no harm."""
         now_s = self._now_s()
-        with self._paying:
-            paid_s = max(self._paid_s, now_s) + requests / RATE_MAX
-            if paid_s > now_s + burst_s:
-                raise Refusal("", f"more than {RATE_MAX:,} requests a second: wait a moment", _BUSY)
-            self._paid_s = paid_s
+        paid_s = self._paid_s if self._paid_s > now_s else now_s  # quicker than `max`
+        paid_s += requests / RATE_MAX
+        if paid_s > now_s + burst_s:
+            raise Refusal("", f"more than {RATE_MAX:,} requests a second: wait a moment", _BUSY)
+        self._paid_s = paid_s
 
     @asynccontextmanager
     async def turn(self) -> AsyncIterator[None]:
