@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 import trio
+from attrs import astuple
 
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat
@@ -34,7 +35,7 @@ ROW = {"hours": 1_000_000.25, "door": "on", "mode": "boost"}
 
 def read(readings, schema=SCHEMA, given=PLAIN):
     reader = Reader(schema, given)
-    inputs, states, ignored, refusals = reader.read([readings], None, 2e9)
+    inputs, states, ignored, refusals = astuple(reader.read([readings], None, 2e9), recurse=False)
     if refusals:
         raise refusals[0]
     return SimpleNamespace(inputs=inputs[0], gaps=[*reader.gaps_of(states)], ignored=ignored[0])
