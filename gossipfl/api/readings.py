@@ -85,11 +85,13 @@ def _has_only_features(columns: set[str], base: Schema, local: Schema) -> bool:
 
 
 def as_named(readings: object) -> list[Any] | None:
-    """The rows, if these are readings by name: a dict, or a list of them."""
+    """The rows, if these are readings by name: a dict, a list of them, or a row of pandas."""
     rows = [readings] if isinstance(readings, dict) else readings
     if isinstance(rows, list) and rows and all(map(isinstance, rows, repeat(dict))):
         return rows
-    return None
+    row: Any = readings
+    is_series = getattr(row, "ndim", 0) == 1 and hasattr(row, "keys") and len(row) > 0
+    return [dict(row)] if is_series and all(map(isinstance, row.keys(), repeat(str))) else None
 
 
 def read_readings(

@@ -21,6 +21,8 @@ from gossipfl.errors import DataError
 
 # Dates whose intervals vary this many times more than in another order are read in that one.
 UNEVEN: Final = 3.0
+# The year 2242. Python has no dates after 9999.
+_SINGLE_MAX_S: Final = 2.0**33
 
 Seconds = NDArray[np.float64]
 Dates = NDArray[np.int16]
@@ -52,6 +54,27 @@ def parse_times(
     moments = read_moments(cells)
     order = _order(moments, day_first, where)
     return _to_seconds(moments, order), bool(moments["has_zone"].any())
+
+
+def parse_single(text: str) -> tuple[float, bool]:
+    """Like `parse_times`, for one date with a time of day, such as 01.02.2024 10:30.
+
+    Raises DataError if it can be a day in two months, and ValueError for other texts.
+    """
+    moments = read_moments([text])
+    (moment,) = moments
+    if not (moment["is_time"] and moment["has_date"] and ":" in text):
+        raise ValueError(text)
+    seconds = _to_seconds(moments, _order(moments, UNKNOWN, text))
+    if not 0 <= seconds[0] < _SINGLE_MAX_S:
+        raise ValueError(text)
+    if shown_order([text], seconds)[2]:
+        raise DataError(f"{text!r} can be a day in two months")
+    day = np.datetime64(int(seconds[0] + moment["zone_s"]), "s").item()
+    # This excludes 31 February, and years of two digits, which can also be days.
+    if sorted(moment["date"].tolist()) != sorted((day.year, day.month, day.day)):
+        raise ValueError(text)
+    return float(seconds[0]), bool(moment["has_zone"])
 
 
 def shown_order(cells: Sequence[str], seconds: Seconds) -> tuple[bool | None, str, bool]:

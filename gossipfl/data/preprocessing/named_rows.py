@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.numbers import OFFSET_MIN
+from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import SAME, change_to, with_units
 from gossipfl.data.format import FileFormat
@@ -43,6 +44,14 @@ def find_change(key: str, name: str, rule: ColumnRule, given: FileFormat) -> tup
         return SAME
     (column,) = with_units([Column(name=key, kind="numbers", values=np.zeros(1))], given)
     return change_to(column, name, rule.unit, given, SOURCE)[0]
+
+
+def find_bare_unit(key: str, name: str, rule: ColumnRule, given: FileFormat) -> str:
+    """The unit in which a number with this key is taken, or "".  name: the cluster's."""
+    if rule.kind != "number" or not key:
+        return ""
+    (column,) = with_units([Column(name=key, kind="numbers", values=np.zeros(1))], given)
+    return column.measured_in or rule.unit or unit_of_name(name)
 
 
 def conversion_of(

@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 from attrs import field, frozen
 
-from gossipfl.data.cells.units import conversion, find_unit, stated_unit
-from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
+from gossipfl.data.cells.units import conversion, find_unit, stated_unit, unit_of_name
+from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, split_unit
 from gossipfl.data.records.readings import Value
 
 TEXT_MAX: Final = 64
@@ -69,6 +69,15 @@ def canonical_unit(text: str) -> str:
 def scale_between(given: str, wanted: str) -> tuple[float, float] | None:
     """`conversion` for units as devices spell them."""
     return conversion(stated_unit(given) or given, stated_unit(wanted) or wanted)
+
+
+def scale_by_name(name: str, given: str, wanted: str) -> tuple[float, float] | None:
+    """The same if one unit is "" and a name such as "air [°C]" has it. None if nothing changes."""
+    if bool(given) == bool(wanted) or not split_unit(name)[1]:
+        return None
+    named = unit_of_name(name)
+    scale = scale_between(given or named, wanted or named)
+    return None if scale == (1.0, 0.0) else scale
 
 
 def read_value(raw: object) -> tuple[Value | LeftOut, str]:

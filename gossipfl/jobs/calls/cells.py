@@ -1,28 +1,34 @@
 """Reads the values of a program's readings as the cells of a model's columns."""
 
 import math
+import re
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.data.cells.numbers import NumberParser, find_decimal
+from gossipfl.data.cells.units import stated_unit
 from gossipfl.data.cells.words import FLAGS, is_missing, name_key
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX, find_slots
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.records.values import scale_between
 from gossipfl.data.results.matching import Cell
 from gossipfl.jobs.calls.limits import TEXT_MAX, UNFIT, Refusal
 
 # The values of one category whose slots are remembered.
 SLOTS_MAX: Final = 1024
+_GROUP_OR_DECIMALS: Final = re.compile(r"\d,\d{3}")
 
 
 class Lane(NamedTuple):
-    """One input column.  key: its name in rows."""
+    """One input column.  key: its name in rows.  unit: of its bare numbers, if it is known."""
 
     key: str
     rule: ColumnRule
+    unit: str = ""
 
 
 def read_cell(value: object, lane: Lane) -> Cell:
@@ -35,7 +41,7 @@ def read_cell(value: object, lane: Lane) -> Cell:
             return None
         if rule.kind == "category":
             return value
-        value = _number_in(value, rule)
+        value = _number_in(value, lane)
     if value is None or (isinstance(value, float) and math.isnan(value)):
         return None
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
@@ -43,16 +49,35 @@ def read_cell(value: object, lane: Lane) -> Cell:
     raise refuse_cell(lane)
 
 
-def refuse_cell(lane: Lane) -> Refusal:
+def refuse_cell(lane: Lane, advice: str = "") -> Refusal:
     wanted = {"category": "a short text", "flag": "true or false"}.get(lane.rule.kind, "a number")
-    return Refusal(f"readings.{lane.key}", f"must be {wanted}, or null if it is missing", UNFIT)
+    reason = f"must be {wanted}, or null if it is missing"
+    return Refusal(f"readings.{lane.key}", f"{reason}. {advice}" if advice else reason, UNFIT)
 
 
-def _number_in(text: str, rule: ColumnRule) -> float | str:
+def _number_in(text: str, lane: Lane) -> float | str:
     try:
         return float(text)
     except ValueError:
-        return FLAGS.get(name_key(text), text) if rule.kind == "flag" else text
+        if lane.rule.kind == "flag":
+            return FLAGS.get(name_key(text), text)
+        return _read_written(text, lane)
+
+
+def _read_written(text: str, lane: Lane) -> float:
+    """A number such as "8,2" or "68 °F" in the lane's unit, as in a file. Raises Refusal."""
+    decimal = find_decimal([text])
+    if decimal is None and _GROUP_OR_DECIMALS.search(text):
+        advice = f"The comma in {text!r} can mark decimals or thousands"
+        raise refuse_cell(lane, f"{advice}: write a decimal point, or no mark")
+    parser = NumberParser(decimal or ".")
+    (number,) = parser.parse([text]).tolist()
+    if math.isnan(number) or (parser.unit and not stated_unit(parser.unit)):
+        raise refuse_cell(lane)
+    change = scale_between(parser.unit, lane.unit)
+    if change is None:
+        raise refuse_cell(lane, f"It is in {parser.unit}, but the model takes {lane.unit}")
+    return float(number * change[0] + change[1])
 
 
 class Slots(dict[object, float]):

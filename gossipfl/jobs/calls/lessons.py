@@ -1,7 +1,8 @@
 """Reads requests that bring their own readings, with or without a model. All can raise Refusal."""
 
 import math
-from collections.abc import Collection, Sequence
+import re
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
@@ -33,6 +34,7 @@ from gossipfl.sources.lessons.results.store import Overflow
 AHEAD_S: Final = 60.0
 # Sets of names whose meaning is remembered.
 NAME_SETS_MAX: Final = 16
+_DIGIT: Final = re.compile(r"\d")
 
 Remarks = tuple[list[str], str]
 """For a receipt: the names of the readings that are not stored, and a note or ""."""
@@ -112,6 +114,15 @@ def all_readings(
     if all(cell is None for cell in row.values()):
         raise Refusal("readings", "none is a number, a switch or a short text", UNFIT)
     return row if time_s is None else {**row, MOMENT: time_s}
+
+
+def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
+    """The row with texts such as "68 °F" as the numbers that the model has read in them."""
+    texts = [key for key, cell in row.items() if type(cell) is str and _DIGIT.search(cell)]
+    if not texts:
+        return row
+    inputs = read_inputs()[-1]
+    return {**row, **{key: inputs[key] for key in texts if type(inputs.get(key)) is float}}
 
 
 def mark_question(

@@ -2,14 +2,19 @@
 
 from typing import Final, NamedTuple
 
+from gossipfl.data.cells.units import stated_unit, unit_of_name
+from gossipfl.data.cells.words import split_unit
+from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.records.documents.leaves import TOO_MANY, flatten
 from gossipfl.data.records.keys import SECRET, TIME, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity
 from gossipfl.data.sampling.origin import DATED_FROM_S
-from gossipfl.jobs.calls.limits import READINGS_MAX, Document
-from gossipfl.sources.lessons.calls.rows import heading_of
+from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
 
 _NESTED: Final = frozenset({dict, list})
+FOR_SEVERAL_ROWS: Final = (
+    "For several rows, send a list of requests; in Python, pass a data frame or a list of dicts"
+)
 
 
 class FlatRow(NamedTuple):
@@ -25,10 +30,11 @@ class FlatRow(NamedTuple):
 
 
 def flatten_row(row: Document) -> FlatRow:
-    """Its plain members stay as they are, and have the first right to their names."""
+    """Plain members stay as they are, and have the first right to their names. Raises Refusal."""
     if _NESTED.isdisjoint(map(type, row.values())):
         return FlatRow(row)
     nested = {key: value for key, value in row.items() if type(value) in _NESTED}
+    _check_single(nested)
     readings = {key: value for key, value in row.items() if key not in nested}
     parts = []
     left_out = [key for key, value in nested.items() if not value]
@@ -36,7 +42,7 @@ def flatten_row(row: Document) -> FlatRow:
         heading = name or "value"
         value = leaf
         if isinstance(leaf, Quantity):
-            heading = heading_of(heading, leaf.unit)
+            heading = _with_unit(heading, leaf.unit)
             value = leaf.raw
         if leaf == TOO_MANY or len(readings) >= READINGS_MAX:
             left_out.append("*")
@@ -47,6 +53,24 @@ def flatten_row(row: Document) -> FlatRow:
             readings[heading] = value
             parts.append(heading)
     return FlatRow(readings, tuple(nested), tuple(parts), tuple(left_out))
+
+
+def _check_single(nested: Document) -> None:
+    """Refuses the columns of a table, of which `flatten` would keep only the newest row."""
+    lengths = {key: len(value) for key, value in nested.items() if type(value) is list}
+    count = lengths.pop(time_key(nested) or "", 0)
+    if count > 1 and count in lengths.values():
+        reason = f"these are the columns of {count} rows, but a request has one"
+        raise Refusal("readings", f"{reason}. {FOR_SEVERAL_ROWS}", UNFIT)
+
+
+def _with_unit(name: str, unit: str) -> str:
+    """The name of a value that states its unit, which overrules a unit in the name."""
+    if not unit or unit_of_name(name) == (stated_unit(unit) or unit):
+        return name
+    rest, behind = split_unit(name)
+    ends_with_unit = bool(behind) and stated_unit(behind) == unit_of_name(name) != ""
+    return f"{rest if ends_with_unit else name} [{unit}]"
 
 
 def _is_reading(name: str, value: object) -> bool:

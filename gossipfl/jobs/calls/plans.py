@@ -5,7 +5,12 @@ from typing import Final, NamedTuple
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import Conversion
-from gossipfl.data.preprocessing.named_rows import conversion_of, find_change, own_inputs
+from gossipfl.data.preprocessing.named_rows import (
+    conversion_of,
+    find_bare_unit,
+    find_change,
+    own_inputs,
+)
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
@@ -28,7 +33,10 @@ class Spelling:
     """
 
     def __init__(self, keys: tuple[str, ...], schema: Schema, given: FileFormat) -> None:
-        self.lanes = [*map(Lane, keys, schema.rules)]
+        self.lanes = [
+            Lane(key, rule, find_bare_unit(key, name, rule, given))
+            for key, (name, rule) in zip(keys, schema.named_rules.items(), strict=True)
+        ]
         self.texts = [(place, Slots(x)) for place, x in enumerate(self.lanes) if x.rule.values]
         self._schema = schema
         self._given = given
@@ -90,17 +98,15 @@ class Plans:
 
     def _make(self, keys: tuple[str, ...]) -> Plan:
         written = Names(key for key in keys if len(key) <= TEXT_MAX or key in self._inputs)
-        lanes = []
         found: list[str | None] = []
         spelled = []
-        for name, rule in self._rules.items():
+        for name in self._rules:
             own = self._own_names.get(name, name)
             key = written.find(own) if own in self._inputs else None
             if key is not None and (key == own or key not in self._inputs):
                 if self._checked.get(name) != key:
                     self.change_of(key, name)
                     self._checked[name] = key
-                lanes.append(Lane(key, rule))
             else:
                 key = None
             found.append(key)
@@ -109,7 +115,9 @@ class Plans:
         if self.needs_times:
             used.add(time_key(dict.fromkeys(keys)))
         ignored = [key for key in keys if key not in used]
-        return Plan(lanes, found, ignored, self._find_spelling(tuple(spelled)))
+        spelling = self._find_spelling(tuple(spelled))
+        lanes = [lane for lane, key in zip(spelling.lanes, found, strict=True) if key is not None]
+        return Plan(lanes, found, ignored, spelling)
 
     def _find_spelling(self, keys: tuple[str, ...]) -> Spelling:
         if (spelling := self._spellings.get(keys)) is None:

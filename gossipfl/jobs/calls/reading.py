@@ -8,7 +8,8 @@ from attrs import define
 
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.words import Names
+from gossipfl.data.cells.units import stated_unit, unit_of_name
+from gossipfl.data.cells.words import Names, split_unit
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import NO_TIMES, States
@@ -27,6 +28,7 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.cells import as_block, read_cell, refuse_cell
 from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
+from gossipfl.jobs.calls.nested import FOR_SEVERAL_ROWS
 from gossipfl.jobs.calls.plans import Plan, Plans, Spelling
 from gossipfl.jobs.calls.requests import Question, read_readings, read_time
 from gossipfl.jobs.calls.values import SCALARS, as_json
@@ -255,7 +257,10 @@ class Reader:
     def _plan_for(self, question: Question) -> Plan:
         rows = question.rows
         if len(rows) != self.rows_needed:
-            wanted = f"a list of {self.rows_needed} successive rows, the newest last"
+            wanted = (
+                f"a list of {self.rows_needed} successive rows, the newest last, as one request: "
+                'write {"readings": rows}, or in Python ask([rows])'
+            )
             if self.rows_needed == 1:
                 wanted = "one row; for more, send a list of requests"
             raise Refusal("readings", f"this model takes {wanted}", UNFIT)
@@ -272,8 +277,14 @@ class Reader:
         """An object can stand for one input only if it is a value with its unit."""
         find = Names(question.rows[-1]).find
         for lane in self._plans.find(question.opened).lanes:
-            if find(lane.key) is None:
-                raise refuse_cell(lane)
+            key = find(lane.key)
+            if key is None:
+                is_list = find(f"{lane.key}.2") or find(f"{lane.key}.last")
+                raise refuse_cell(lane, FOR_SEVERAL_ROWS if is_list else "")
+            _, unit = split_unit(key)
+            if key != lane.key and unit and unit_of_name(lane.key) and not stated_unit(unit):
+                reason = f"its unit {unit!r} is unknown: give it in {lane.unit}"
+                raise Refusal(f"readings.{lane.key}", reason, UNFIT)
 
     def _stated_time(self, row: Document) -> float | None:
         """A whole row of a log has its time among its readings."""

@@ -10,7 +10,9 @@ from typing import Any, Final, NamedTuple
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.common.local_time import timestamp
 from gossipfl.common.suggestion import suggest
+from gossipfl.data.cells.times import parse_single
 from gossipfl.data.sampling.origin import DATED_FROM_S
+from gossipfl.errors import DataError
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
 from gossipfl.jobs.calls.nested import flatten_row
 
@@ -30,6 +32,7 @@ USUAL_LEVEL: Final = 90
 # Larger numbers are no Unix times in seconds. JavaScript counts milliseconds.
 _SECONDS_MAX: Final = 2.0**33
 _DATE_LENGTH: Final = len("2027-01-12")
+_TIME_FORMS: Final = "write a time such as 2027-01-12T21:17+01:00, or seconds since 1970"
 _TOO_LARGE: Final = HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 
 
@@ -158,7 +161,7 @@ def is_withdrawal(request: object) -> bool:
 def has_local_time(request: Document) -> bool:
     """Whether a request that `read_truth` has accepted has a time without an offset."""
     times = (request.get(key) for key in ("time", "since", "until"))
-    return any(isinstance(text, str) and not datetime.fromisoformat(text).tzinfo for text in times)
+    return any(isinstance(text, str) and not _parse_time(text).tzinfo for text in times)
 
 
 def read_truth(request: object, zone: tzinfo | None) -> Truth:
@@ -191,20 +194,33 @@ def read_time(fields: Document, key: str, zone: tzinfo | None) -> float:
         if type(value) in (int, float):
             time_s = float(value) if value < _SECONDS_MAX else value / 1000
         elif isinstance(value, str) and len(value) > _DATE_LENGTH:
-            moment = datetime.fromisoformat(value)
+            moment = _parse_time(value)
             time_s = timestamp(moment, zone)
+    except DataError as error:
+        raise Refusal(key, f"{error}: {_TIME_FORMS}") from None
     except (ValueError, OverflowError, OSError):
         pass
     if not DATED_FROM_S <= time_s < _SECONDS_MAX:
-        raise Refusal(key, "write a time such as 2027-01-12T21:17+01:00, or seconds since 1970")
+        raise Refusal(key, _TIME_FORMS)
     return time_s
+
+
+def _parse_time(text: str) -> datetime:
+    """Raises ValueError, and DataError for a date with two meanings."""
+    try:
+        return datetime.fromisoformat(text)
+    except ValueError:
+        if len(text) > TEXT_MAX:
+            raise
+    seconds, is_utc = parse_single(text)
+    return datetime.fromtimestamp(seconds, UTC).replace(tzinfo=UTC if is_utc else None)
 
 
 def read_written_time(fields: Document, key: str) -> float:
     """Like `read_time`, which has accepted it, but no setting changes the result."""
     value = fields[key]
     if isinstance(value, str):
-        return timestamp(datetime.fromisoformat(value), UTC)
+        return timestamp(_parse_time(value), UTC)
     return read_time(fields, key, UTC)
 
 

@@ -27,6 +27,7 @@ from gossipfl.jobs.calls.lessons import (
     give_values,
     name_values,
     read_cell,
+    with_numbers,
 )
 from gossipfl.jobs.calls.limits import UNAVAILABLE, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
@@ -220,7 +221,8 @@ class WithModel:
         if self._source.is_live and len(question.rows) == 1:
             inputs = read_inputs()[0] if question.parts else ()
             with suppress(Refusal):  # the model's own inputs are valid
-                return [all_readings(question, self.targets, self.given, inputs)]
+                row = all_readings(question, self.targets, self.given, inputs)
+                return [with_numbers(row, read_inputs)]
         return read_inputs()
 
     async def find_timed(self, truth: Truth) -> list[Result]:

@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.kinds import ColumnKind
-from gossipfl.data.records.values import scale_between
+from gossipfl.data.records.values import scale_between, scale_by_name
 from gossipfl.sources.live.day import Line
 from gossipfl.sources.live.rows import Row, cell_text, heading
 from gossipfl.sources.live.table import SENSORS_MAX, Table
@@ -108,7 +108,8 @@ class Columns:
         number = 1
         while True:
             known = self._known.get(own) or RecordedColumn(name=own, first_seen_s=row.time_s)
-            scale = scale_between(unit, known.unit)
+            named = None if unit else scale_by_name(name, unit, known.unit)
+            scale = named or scale_between(unit, known.unit)
             if scale is not None and (own == name or own not in row.units):
                 break
             number += 1

@@ -8,7 +8,7 @@ from typing import Final
 from gossipfl.data.cells.machines import front_end_of
 from gossipfl.data.cells.words import name_key, name_words
 from gossipfl.data.readers.recorded import TIME
-from gossipfl.data.records.values import scale_between
+from gossipfl.data.records.values import scale_between, scale_by_name
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.selection import NAME_LENGTH_MAX, Selection, kind_of
 from gossipfl.sources.live.successors import Successors
@@ -113,9 +113,11 @@ class Table:
         unit = _unit_of(sensor)
         earlier = self._origins.get(origin, [])
         for track in earlier:
-            scale = scale_between(unit, track.unit)
+            named = scale_by_name(sensor.name, unit, track.unit)
+            scale = named or scale_between(unit, track.unit)
             if scale is not None:
-                track.unit = track.unit or unit
+                if not named:
+                    track.unit = track.unit or unit
                 _describe(track, sensor, value, selection)
                 _end(each for each in earlier if each is not track)
                 return track, None if scale == (1.0, 0.0) else scale
