@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection
 from functools import lru_cache
-from typing import Final
+from typing import Final, Literal
 
 from gossipfl.data.cells.units import find_unit, unit_of_name
 from gossipfl.data.cells.words import name_words
@@ -97,32 +97,33 @@ def why_no_reading(name: str, value: object, now_s: float = 0.0) -> str:
 
     name: with dots between its parts.  now_s: Unix time, if the value has just arrived.
     """
-    if isinstance(value, float) and value < UNIX_S_MIN:
-        return _why_no_number(name)
-    return _why_no_reading(name, value, now_s)
+    if isinstance(value, str):
+        return _why_no_reading(name, "date" if _DATE.match(value) else "text")
+    if not isinstance(value, float):
+        return _why_no_reading(name, "other")
+    if not value >= UNIX_S_MIN:
+        return _why_no_reading(name, "number")
+    last = name.rpartition(".")[2]
+    is_time = last.isdecimal() and _is_time_cell(last, value, now_s)
+    return _why_no_reading(name, "date" if is_time else "large")
 
 
-@lru_cache(1024)
-def _why_no_number(name: str) -> str:
-    return _why_no_reading(name, 0.0, 0.0)
-
-
-def _why_no_reading(name: str, value: object, now_s: float) -> str:
+@lru_cache(2048)
+def _why_no_reading(name: str, kind: Literal["number", "large", "text", "date", "other"]) -> str:
+    """kind: of the value. A large number can be a Unix time."""
     *before, last = name.split(".")
     words = name_words(last)
     if _SECRET.fullmatch(
         name_words(f"{before[-1]} {last}") if before and last.isdigit() else words
     ):
         return SECRET
-    is_number = isinstance(value, float)
-    is_large = isinstance(value, float) and value >= UNIX_S_MIN
-    is_date = isinstance(value, str) and _DATE.match(value)
-    if is_date or _TIME.fullmatch(words) or (is_large and _TIME_IF_LARGE.fullmatch(words)):
+    is_large = kind == "large"
+    is_number = is_large or kind == "number"
+    is_text = kind == "text"
+    if kind == "date" or _TIME.fullmatch(words) or (is_large and _TIME_IF_LARGE.fullmatch(words)):
         return TIME
-    if isinstance(value, float) and last.isdecimal() and _is_time_cell(last, value, now_s):
-        return TIME
-    is_sender = _SENDER.fullmatch(words) if isinstance(value, str) else is_large and words == "to"
-    is_tag = isinstance(value, str) and last.isdecimal() and before[-1:] == ["tags"]
+    is_sender = _SENDER.fullmatch(words) if is_text else is_large and words == "to"
+    is_tag = is_text and last.isdecimal() and before[-1:] == ["tags"]
     # Beside its extensions, the main unit of a battery is called `host`.
     if is_sender or is_tag or (_ID.fullmatch(words) and not (is_number and words == "host")):
         return ID
@@ -171,11 +172,9 @@ def unit_of_key(name: str, beside: Collection[str] = ()) -> str:
 
 def is_diagnostic(name: str, value: object, beside: Collection[str]) -> bool:
     """Whether a value describes the sensor itself.  beside: the keys of its message."""
-    if _DIAGNOSTIC.search(name_words(" ".join(name.split(".")[-2:]))):
-        return True
+    if (is_certain := _names_diagnostic(name)) is not None:
+        return is_certain
     words = name_words(name.rpartition(".")[2])
-    if not _CELL.fullmatch(words) and not _CELL_VOLTAGE.fullmatch(words):
-        return False
     others = [name_words(key.rpartition(".")[2]) for key in beside]
     if any(re.search(r"\b(?:power|current|soc|grid|solar|pv)$", each) for each in others):
         return False
@@ -183,6 +182,15 @@ def is_diagnostic(name: str, value: object, beside: Collection[str]) -> bool:
         return not isinstance(value, float) or 0 <= value <= 100 or _is_cell(value)
     has_cell = "bat" in words or any(map(_CELL.fullmatch, others))
     return has_cell and isinstance(value, float) and _is_cell(value)
+
+
+@lru_cache(1024)
+def _names_diagnostic(name: str) -> bool | None:
+    """None for a battery or a voltage, where the message decides."""
+    if _DIAGNOSTIC.search(name_words(" ".join(name.split(".")[-2:]))):
+        return True
+    words = name_words(name.rpartition(".")[2])
+    return None if _CELL.fullmatch(words) or _CELL_VOLTAGE.fullmatch(words) else False
 
 
 def _is_cell(volts: float) -> bool:

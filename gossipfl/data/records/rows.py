@@ -155,7 +155,7 @@ class _Line:
             name = f"{name} [{unit}]"
         elif unit and isinstance(value, float):
             cell = f"{cell} {unit}"
-        if not _BARE.search(name):
+        if "column" not in name or not _BARE.search(name):
             self.cells[name] = cell
 
     def leave_out(self, name: str, reason: str, sample: str = "") -> None:

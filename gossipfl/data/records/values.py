@@ -82,9 +82,9 @@ def scale_by_name(name: str, given: str, wanted: str) -> tuple[float, float] | N
 
 def read_value(raw: object) -> tuple[Value | LeftOut, str]:
     """The value of a leaf of `flatten`, and its unit or ""."""
-    if isinstance(raw, bool | LeftOut) or raw is None:
+    if raw is None or isinstance(raw, (bool, LeftOut)):
         return raw, ""
-    if isinstance(raw, int | float):
+    if isinstance(raw, (float, int)):
         return (float(raw) if abs(raw) < 1e300 else None), ""
     if isinstance(raw, Quantity):
         value, unit = (str(raw.raw), "") if raw.is_word else read_value(raw.raw)

@@ -9,12 +9,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from gossipfl.data.cells.words import name_words
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.reader import begin_text, read_text
 from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.records import keys
 from gossipfl.data.records.lines.pairs import find_pairs, split_pairs
 from gossipfl.data.records.lines.values import NotUnderstood
+from gossipfl.data.records.rows import PortRows
 from gossipfl.data.records.samples import read_values
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
@@ -263,3 +266,12 @@ def test_a_table_is_read_without_importing_the_forms_of_lines(tmp_path):
         "assert 'gossipfl.data.records.lines' not in sys.modules"
     )
     subprocess.run([sys.executable, "-c", program, path], check=True)
+
+
+def test_the_names_in_json_lines_are_judged_once(monkeypatch):
+    judged = []
+    monkeypatch.setattr(keys, "name_words", lambda name: judged.append(name) or name_words(name))
+    lines = [f'{{"mode":"eco","door":true,"phases":[{n},3]}}' for n in range(200)]
+    rows = [row for _, row in PortRows()(lines, 1)]
+    assert rows[7] == {"mode": "eco", "door": "true", "phases.1": "7.0", "phases.2": "3.0"}
+    assert len(judged) < 20

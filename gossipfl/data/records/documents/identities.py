@@ -226,9 +226,10 @@ class Identities:
         """Decides which of the new keys at a place are ids, and which are watched."""
         facts = {path: value for path, value in _facts(record) if path[0] not in place.known}
         place.known.update(key for key, value in record.items() if value is not None)
+        ranked_facts = facts if is_list or self._learns else {}  # nothing else needs ranks
         ranks = {
             path: Rank.CERTAIN if path[0] == "tags" and path[1:] else rank_of(path[-1], value)
-            for path, value in facts.items()
+            for path, value in ranked_facts.items()
         }
         is_value = value_key(record) is not None
         ids = [each for each in facts if self._is_chosen(place.name, each)]

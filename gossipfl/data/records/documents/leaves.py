@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, Final
 
 from attrs import define, field
@@ -232,4 +233,9 @@ def report_document(sink: Readings, document: object, name: str, now_s: float) -
             sink.leave_out(own, reason)
         else:
             is_about_itself = is_diagnostic(own, value, leaves)
-            sink.put(Sensor(own, unit, "diagnostic" if is_about_itself else None), value)
+            sink.put(_sensor(own, unit, is_about_itself), value)
+
+
+@lru_cache(1024)
+def _sensor(name: str, unit: str, is_about_itself: bool) -> Sensor:
+    return Sensor(name, unit, "diagnostic" if is_about_itself else None)

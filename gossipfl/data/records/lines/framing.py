@@ -16,6 +16,7 @@ _CONTROLS: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 # The signs of units in Latin-1, and the degree sign of code page 437.
 _OLD_SIGNS: Final = {0xDC00 + byte: chr(byte) for byte in b"\xb0\xb2\xb3\xb5\xba"} | {0xDCF8: "°"}
 _PLAIN_SIGNS: Final = str.maketrans("\xa0−º\uff1a\uff0c", " -°:,")
+_UNUSUAL_SIGNS: Final = re.compile(f"[{''.join(map(chr, _PLAIN_SIGNS))}]")
 # Stands for the lines of a corrupt frame.
 CORRUPT: Final = b"a frame with a wrong checksum"
 VICTRON: Final = (b"Checksum\t", b"PID\t0x")
@@ -100,7 +101,9 @@ class Framer:
 
     def feed(self, content: bytes) -> list[bytes]:
         """The lines that these bytes complete, including empty ones."""
-        content = _CHECKSUM.sub(b"", self._end + self.rest + content)
+        content = self._end + self.rest + content
+        if b"\x03" in content:
+            content = _CHECKSUM.sub(b"", content)
         if self.mark:
             kept = self.mark if self.mark.decode().isprintable() else b""
             content = content.replace(self.mark, kept + b"\n")
@@ -144,7 +147,10 @@ def is_overlong(line: bytes) -> bool:
 def decode(line: bytes) -> str | None:
     """The text without colours, or None for noise."""
     plain = _COLOURS.sub(b"", line).strip(b"\0")
-    text = plain.decode("utf-8-sig", "surrogateescape").translate(_OLD_SIGNS)
+    text = plain.decode("utf-8-sig", "surrogateescape")
+    if text.isprintable() and not _UNUSUAL_SIGNS.search(text):  # `translate` is slow
+        return text.strip(" ")
+    text = text.translate(_OLD_SIGNS)
     if _CONTROLS.search(text) or re.search("[\udc80-\udcff]", text):
         return None
     return text.translate(_PLAIN_SIGNS).strip(" ")

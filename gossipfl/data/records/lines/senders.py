@@ -38,8 +38,8 @@ class Senders:
         """The text before the names of a line, or ""."""
         values = {_words(each.name): each.value for each in fields}
         parts = []
-        for key in self._order:
-            value = values.get(key)
+        for key in filter(values.__contains__, self._order):
+            value = values[key]
             if isinstance(value, bool) or not isinstance(value, str | int | float):
                 continue
             if key not in self._is_id:
