@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo
 import numpy as np
 
 from gossipfl.common.local_time import local_time
-from gossipfl.data.cells.numbers import OFFSET_MIN
-from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
+from gossipfl.data.cells.units import stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import SAME, change_to, with_units
 from gossipfl.data.format import FileFormat
@@ -16,6 +16,7 @@ from gossipfl.data.preprocessing.conversion import Conversion, Origin, find_step
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.records.values import scale_between
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, code_texts, number_column
 from gossipfl.data.transforms.statistics import Scale
@@ -104,9 +105,21 @@ def table_of(rows: Sequence[Row], inputs: Mapping[str, ColumnRule]) -> Table:
     return Table(source=SOURCE, columns=tuple(columns), lines=np.arange(len(rows)), header=header)
 
 
+def _in_unit(text: str, unit: str) -> float | str | None:
+    """The number in a text that states another unit, or None for one of another quantity."""
+    parser = NumberParser(find_decimal([text]) or ".")
+    (number,) = parser.parse([text]).tolist()
+    if not stated_unit(parser.unit):
+        return text
+    change = scale_between(parser.unit, unit)
+    return None if change is None else float(number * change[0] + change[1])
+
+
 def _column(name: str, cells: Sequence[float | str | None], rule: ColumnRule) -> Column:
     if rule.kind != "category" and not any(issubclass(kind, str) for kind in {*map(type, cells)}):
         return number_column(name, np.array(cells, np.float64))
+    if rule.kind == "number" and (unit := unit_of_name(name)):
+        cells = [_in_unit(cell, unit) if isinstance(cell, str) else cell for cell in cells]
     texts = [label_text(cell) if isinstance(cell, float) else cell or None for cell in cells]
     words, codes = code_texts(texts)
     return Column(name=name, kind="words", values=codes, words=tuple(words))

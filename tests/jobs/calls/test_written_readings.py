@@ -5,6 +5,7 @@ import pytest
 
 from gossipfl.api.readings import as_named
 from gossipfl.data.format import PLAIN
+from gossipfl.data.preprocessing.named_rows import table_of
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.calls.lessons import all_readings, with_numbers
@@ -71,6 +72,12 @@ def test_a_lesson_keeps_the_meaning_of_a_stated_unit(value, stored):
     question = read_question({"readings": {AIR: value}}, None)
     row = all_readings(question, ["y"], PLAIN)
     assert with_numbers(row, lambda: reader_of().check(question, 2e9)) == pytest.approx(stored)
+
+
+def test_a_text_that_was_stored_before_the_first_model_keeps_its_unit():
+    rows = [{AIR: cell} for cell in ("69 °F", 21.0, "3 bar")]
+    (column,) = table_of(rows, {AIR: ColumnRule()}).columns
+    assert column.numbers() == pytest.approx([20.5556, 21, float("nan")], abs=1e-3, nan_ok=True)
 
 
 def test_a_live_reading_without_a_unit_has_that_of_its_name():
