@@ -380,9 +380,9 @@ class Device(OpenedDevice):
                 cluster=self.manifest.cluster,
                 private=", ".join(self.manifest.private) or None,
                 kernels=engine.NAME,
-                selection=config.selection and shared_name(config.selection),
-                rule=config.rule and shared_name(config.rule),
-                scheme=config.scheme and shared_name(config.scheme),
+                selection=shared_name(config.selection or "") or None,
+                rule=shared_name(config.rule or "") or None,
+                scheme=shared_name(config.scheme or "") or None,
                 resumed_rounds=saved.model.rounds if saved.model else 0,
             )
         return JobContext(

@@ -5,6 +5,7 @@ For one row, the calls of NumPy in `assess` take a hundred times as long as thei
 
 import copy
 import math
+import struct
 from functools import lru_cache
 from typing import Final, NamedTuple, Self
 
@@ -56,6 +57,8 @@ class RowAssessor:
         self._has_classes = bool(model.manifest.schema.classes)
         self._has_intervals = bool(len(self._tables.errors))
         self._outputs = model.manifest.model().outputs
+        # Unlike lists, tuples of numbers do not make the garbage collector run more often.
+        self._unpack = struct.Struct(f"{3 * self._outputs + 1}d").iter_unpack
         self._room = WORK_ROOMS * int(self._tables.sizes.max())
         self._answer_rows = engine.answers().answer_rows
 
@@ -107,7 +110,7 @@ class RowAssessor:
         out = np.empty((len(rows), 3 * count + 1))
         self._answer_rows(tables, _level(level), rows, states, np.empty(self._room), excesses, out)
         found: list[RowAssessment | None] = []
-        for row, numbers in enumerate(out.tolist()):
+        for row, numbers in enumerate(self._unpack(out.data)):
             flags = int(numbers[-1])
             if flags == TOO_LARGE:
                 found.append(None)
