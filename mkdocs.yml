@@ -235,6 +235,7 @@ nav:
       - Sensors: measurements/sources.md
       - Microcontrollers: measurements/microcontrollers.md
       - measurements/exports.md
+      - measurements/interfaces.md
       - measurements/speed.md
       - measurements/simulation.md
       - Gossip schemes:

@@ -105,6 +105,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     },
     "forecasting": {"forecasting": "forecasting.clusters:main"},
     "gossip": {"gossip": "gossip.pages:main"},
+    "interfaces": {"interfaces": "interfaces.interfaces:main"},
     "microcontrollers": {
         "devices": Parts(
             "Measures gateways and microcontrollers.",

@@ -2,7 +2,6 @@
 
 late     the error with labels that come six hours late, divided by that with them in the file
 held     the share of true values in the 90 % intervals, if labels come four to eight hours late
-cost     processor time of `ask` in Python, also with `learn`, beside river's adaptive forest
 paced    processor time and written bytes with both calls once a second, beside the last release
 speed    single requests a second over HTTP while the node trains, beside FastAPI
 memory   what a node that is never asked needs more than in the last release
@@ -20,8 +19,6 @@ from pathlib import Path
 
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, measure_part
 from scripts.bench.subjects.calls import (
-    asking,
-    cost,
     habits,
     late,
     late_intervals,
@@ -43,7 +40,6 @@ PARTS_OF_FLEETS = {
     "orders": orders.measure,
     "stream": stream.measure,
     "habits": habits.measure,
-    "cost": cost.measure,
     "held": late_intervals.measure,
 }
 TAUGHT_FLEETS = "turbines", "heating", "air"
@@ -56,15 +52,13 @@ def _read_fleets(asked: argparse.Namespace, part: str) -> dict[str, list[Log]]:
         folder, target = asked.folder
         return {"folder": read_logs(Path(folder), target)}
     fleets = {}
-    for name in TAUGHT_FLEETS[:1] if asked.quick or part in ("cost", "paced") else TAUGHT_FLEETS:
+    for name in TAUGHT_FLEETS[:1] if asked.quick or part == "paced" else TAUGHT_FLEETS:
         source = FLEETS[name]
         fleets[name] = read_logs(Path(data_of(name, source)), source.options["target"])
     return fleets
 
 
 def _measure(name: str, asked: argparse.Namespace, figures: Figures, place: Path) -> None:
-    if name == "cost":
-        asking.measure(figures, _read_fleets(asked, name))
     if name in PARTS_OF_FLEETS:
         PARTS_OF_FLEETS[name](figures, _read_fleets(asked, name))
         return

@@ -6,7 +6,6 @@ stories as JSON. Each step of a story has the rows to answer, and then the lesso
 
 import json
 import sys
-import time
 from typing import Any
 
 from river import forest, linear_model, neighbors, preprocessing
@@ -20,16 +19,14 @@ MODELS = {
 }
 
 
-def follow(name: str, story: list[Any]) -> list[tuple[list[float], float]]:
-    """The answers of each step, and its processor time in seconds."""
+def follow(name: str, story: list[Any]) -> list[list[float]]:
+    """The answers of each step."""
     model = preprocessing.StandardScaler() | MODELS[name].clone()
     steps = []
     for questions, lessons in story:
-        start_s = time.process_time()
-        answers = [model.predict_one(row) for row in questions]
+        steps.append([model.predict_one(row) for row in questions])
         for row, value in lessons:
             model.learn_one(row, value)
-        steps.append((answers, time.process_time() - start_s))
     return steps
 
 

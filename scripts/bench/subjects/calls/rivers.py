@@ -26,7 +26,6 @@ class Outcome(NamedTuple):
     """Of each step of one story."""
 
     answers: list[Float64Array]
-    processor_s: Float64Array
 
 
 def run_river(
@@ -47,6 +46,5 @@ def _as_json(step: Step) -> object:
     return step.questions.named_readings(), [*lessons]
 
 
-def _read_outcome(steps: list[tuple[list[float], float]]) -> Outcome:
-    answers = [np.array(own, np.float64) for own, _ in steps]
-    return Outcome(answers, np.array([seconds for _, seconds in steps]))
+def _read_outcome(steps: list[list[float]]) -> Outcome:
+    return Outcome([np.array(answers, np.float64) for answers in steps])
