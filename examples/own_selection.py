@@ -16,7 +16,7 @@ class MostDifferent(Selection):
         most = max(peers, key=lambda peer: peer.delta_norm)
         if most.delta_norm == math.inf:  # nothing is known of its model yet
             return most
-        # A delta gets stale, because models drift apart. So the score grows with the time since,
-        # and even a neighbour whose delta was zero gets another turn.
+        # A delta gets stale, because models drift apart. So the score grows
+        # with time, and even a neighbour whose delta was zero gets a turn.
         floor = 0.1 * most.delta_norm
         return max(peers, key=lambda peer: (peer.delta_norm + floor) * peer.idle_s)

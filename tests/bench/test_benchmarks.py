@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
+from symtable import symtable
 
 import pytest
 
@@ -50,7 +51,7 @@ def exists(module: str, name: str) -> bool:
             return False
     # The module runs in an environment of its own, with packages that this one lacks.
     source = Path(find_spec(module).origin).read_text()
-    return any(getattr(node, "name", None) == name for node in ast.parse(source).body)
+    return name in symtable(source, module, "exec").get_identifiers()
 
 
 def test_every_name_that_a_benchmark_imports_exists():
