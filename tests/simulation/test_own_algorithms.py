@@ -1,6 +1,6 @@
 """A selection and a rule on whole nodes.
 
-Clusters are steady, because tests state their times in rounds.
+Clusters are steady where tests state their times in rounds.
 """
 
 import math
