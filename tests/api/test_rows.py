@@ -1,6 +1,7 @@
 """Each row of the data gets its own prediction, in the order of the data."""
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import gossipfl
@@ -70,7 +71,7 @@ def test_predictions_of_windows_can_be_assigned_to_their_rows(put):
     hours = [*range(23, 3, -1), 0]  # the oldest row is before a pause
     times, values = [DAY[hour] for hour in hours], [float(hour) for hour in hours]
     file = put(*(f"{time},{value}" for time, value in zip(times, values, strict=True)))
-    for readings in (file, Frame(time=times, a=values)):
+    for readings in (file, frame_of(time=times, a=values)):
         assert model.rows(readings).tolist() == list(range(19))
         assert model.predict(readings).tolist() == hours[:19]
     assert model.rows(np.zeros((3, 2, 1))).tolist() == [0, 1, 2]
@@ -101,35 +102,8 @@ def test_a_table_with_one_sensor_in_each_row_has_the_last_reading_of_the_others(
     ]
 
 
-class RangeIndex:
-    """The index of a pandas data frame whose rows are numbered."""
-
-
-class Series:
-    def __init__(self, cells):
-        self._array = np.array(cells)
-        self.dtype = self._array.dtype
-
-    def to_numpy(self):
-        return self._array
-
-
-class Frame:
-    """The parts of a pandas data frame that gossipfl uses."""
-
-    to_csv = None
-    index = RangeIndex()
-
-    def __init__(self, **columns):
-        self.columns = list(columns)
-        self.shape = len(next(iter(columns.values()))), len(columns)
-        self._cells = columns
-
-    def __len__(self):
-        return self.shape[0]
-
-    def __getitem__(self, name):
-        return Series(self._cells[name])
+def frame_of(**columns):
+    return pd.DataFrame(columns)
 
 
 NAN = float("nan")
@@ -142,11 +116,11 @@ def test_missing_readings_are_replaced_alike_in_files_frames_and_arrays(put):
     file = put("1001,2", ",3", "1004,", header="a,b")
     a, b = [1001, NAN, 1004], [2, 3, NAN]
     assert model.predict(file).tolist() == expected
-    assert model.predict(Frame(b=b, a=a)).tolist() == expected
-    assert model.predict(Frame(b=b, note=["x", "y", "z"], a=a)).tolist() == expected
-    assert model.predict(Frame(b=b, a=list(map(str, a)))).tolist() == expected
+    assert model.predict(frame_of(b=b, a=a)).tolist() == expected
+    assert model.predict(frame_of(b=b, note=["x", "y", "z"], a=a)).tolist() == expected
+    assert model.predict(frame_of(b=b, a=list(map(str, a)))).tolist() == expected
     assert model.predict(np.transpose([a, b, [0, 0, 0]])).tolist() == expected
-    assert model.predict(Frame(a=[], b=[])).tolist() == []
+    assert model.predict(frame_of(a=[], b=[])).tolist() == []
 
 
 def test_a_window_keeps_its_last_reading_and_takes_none_of_another_window():

@@ -274,6 +274,24 @@ async def test_the_first_model_is_defined_without_parsing_text(
     assert not [header for header in headers if "setpoint" in header]
 
 
+async def test_a_class_that_waits_has_one_spelling_and_ends_with_its_lessons(
+    autojump_clock, cluster, hall, rng
+):
+    lessons = [x | {"value": "cold" if x["value"] > 21 else "mild"} for x in rooms(rng, 40)]
+    async with cluster.open():
+        await teach(hall, lessons)
+        await until(lambda: schema_of(hall), within_s=5)
+        await trio.sleep(30)
+        for number, label in enumerate(("dry", "DRY", "Cold")):
+            named = {"id": f"gossipfl-page-{number}", "value": label}
+            await call(hall, "learn", rooms(rng, 1)[0] | named)
+        assert sorted((await call(hall, "teaching", {}))["classes"]) == ["cold", "dry", "mild"]
+        assert sum(hall.agent.context.unknown_classes.values()) == 2
+        for number in range(2):
+            await call(hall, "learn", {"id": f"gossipfl-page-{number}", "withdraw": True})
+        assert not hall.agent.context.unknown_classes
+
+
 async def test_under_privacy_the_own_model_comes_long_before_the_definition(
     autojump_clock, cluster, rng
 ):

@@ -112,7 +112,9 @@ def all_readings(
     if question.parts:
         row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
-        raise Refusal("readings", "none is a number, a switch or a short text", UNFIT)
+        raise Refusal(
+            "readings", "a lesson needs one that is a number, a switch or a short text", UNFIT
+        )
     return row if time_s is None else {**row, MOMENT: time_s}
 
 

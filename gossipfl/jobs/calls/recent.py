@@ -5,7 +5,7 @@ from itertools import islice
 from typing import Final
 
 from gossipfl.data.cells.words import Names
-from gossipfl.data.preprocessing.labels import label_text
+from gossipfl.data.preprocessing.labels import label_key, label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.results.matching import Cell, Key, Result
 from gossipfl.jobs.calls.by_time import OF_PAGE
@@ -56,9 +56,12 @@ class RecentLessons:
         elif labels:
             has_classes = isinstance(labels[0], str)
         classes = [*model["classes"], *map(_as_class, labels)] if has_classes else []
+        by_key: dict[str, str] = {}
+        for name in classes:  # "OK" and "ok" are one class
+            by_key.setdefault(label_key(name), name)
         return model | {
             "inputs": [*model["inputs"], *_describe_further(taught, model["inputs"])],
-            "classes": [*dict.fromkeys(classes)],
+            "classes": [*by_key.values()],
             "has_classes": has_classes,
         }
 

@@ -188,7 +188,7 @@ class LateResults:
                     return joined
                 if joined.parts or joined.additions:
                     await self._apply(joined)
-        if joined.waiting:
+        if joined.waiting or (self._rows.unknown and self._rows.unknown != self.source.unknown):
             self._rows.note_unknown(self.source.unknown, self._context.observer)
             self._job_progress.stir()
         if joined.parts or joined.additions or joined.waiting:

@@ -135,7 +135,7 @@ class LessonModels:
         machine, count = self._find_fullest(task)
         if count < due:
             if present is None:
-                raise TooFewRows(f"a first model needs {due} lessons from the call `learn`")
+                raise TooFewRows(f"a first model needs {due} lessons in all")
             return task
         terms = _encode(task), machine, tuple(classes)
         with closing(open_lessons(self._path_of(task, machine), writes=False)) as store:

@@ -44,7 +44,7 @@ from gossipfl.tasks.registry import task_of
 # Sets of names whose meaning is remembered.
 FORMS_MAX: Final = 16
 _ADDED: Final = (
-    f"The cluster adds one that {CLASS_ROWS_MIN} lessons have. Under a protection, only "
+    f"The cluster adds it soon after {CLASS_ROWS_MIN} lessons have it. Under a protection, only "
     "`gossipfl cluster define --categories` does"
 )
 
