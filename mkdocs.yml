@@ -51,6 +51,7 @@ nav:
       - guides/installation.md
       - First tutorial, with files: tutorial-files.md
       - Second tutorial, with sensors: tutorial.md
+      - guides/three-models.md
       - Examples: repository/examples/README.md
       - glossary.md
       - terms.md
