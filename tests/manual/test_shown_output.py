@@ -26,6 +26,7 @@ TEACHING: Final = sorted([*DOCS.glob("guides/*.md"), *DOCS.glob("tutorial*.md")]
 TAUGHT: Final = [block for page in TEACHING for block in blocks(page)]
 # The sections with `text` blocks, and why no test of some seconds can produce them.
 NOT_PRODUCED: Final = {
+    "guides/alarms.md#what-happened": "an alarm that lasts for ten minutes",
     "guides/alarms.md#silence": "silence begins 2 minutes after the start, at the earliest",
     "guides/alarms.md#messages": "messages about events that last for up to a day",
     "guides/anomaly-detection.md#anomaly-detection": "three moments of a node's first days",
