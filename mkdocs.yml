@@ -177,6 +177,7 @@ nav:
           - security/members.md
           - security/keys.md
           - security/protections.md
+          - security/privacy.md
           - security/monitoring.md
           - security/chips.md
       - Project:
