@@ -106,7 +106,7 @@ def describe_silence(silence: Silence, now_s: float) -> str:
 
 
 def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool = False) -> str:
-    """Such as "raised by 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36".
+    """Such as "began at 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36".
 
     The page has the same words in `record.js`.
     """
@@ -115,7 +115,7 @@ def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool
     unit = f" {record.unit}".rstrip()
     parts = []
     if record.value is not None:
-        parts.append(f"raised by {record.value:.7g}{unit}")
+        parts.append(f"began at {record.value:.7g}{unit}")
     if record.extreme_s is not None and record.extreme not in (None, record.value):
         word = "lowest" if record.is_below else "highest"
         parts.append(

@@ -53,7 +53,7 @@ async def test_a_brief_peak_and_a_gap_stay_on_the_page_after_a_crash(tmp_path: P
             await see(tab, ".chart figcaption", "always 5.2")
             readings[:] = [9.4, 11.3, 8.004]
             await see(tab, ".chart figcaption", "5.2 to 11.3 · newest: 8.004")
-            await see(tab, "p.alarm", "air > 8, raised by 9.4")
+            await see(tab, "p.alarm", "air > 8, began at 9.4")
             readings.clear()
             await see(tab, "p.alarm", "no readings since")
             process.send_signal(signal.SIGKILL)
@@ -67,7 +67,7 @@ async def test_a_brief_peak_and_a_gap_stay_on_the_page_after_a_crash(tmp_path: P
             await see(tab, ".chart figcaption", "4.5 to 11.3 · newest: 4.5")
             assert await tab.run("document.documentElement.scrollWidth") <= 360
             assert "highest 11.3" in await ask(state, "status")
-            assert "air > 8, raised by 9.4" in await ask(state, "journal")
+            assert "air > 8, began at 9.4" in await ask(state, "journal")
             nursery.cancel_scope.cancel()
 
 

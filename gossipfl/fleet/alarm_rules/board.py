@@ -239,6 +239,12 @@ class Board:
         if state is not None and state.since_s == since_s:
             self._set(device, rule, evolve(state, since_s=earlier_s))
 
+    def note_unread(self, device: str, rule: Rule, since_s: float) -> None:
+        """Begin a gap in the record at this Unix time. The next reading ends it."""
+        record = self._records.get((device, rule.text))
+        if record is not None and record.unread_s is None:
+            self._records[device, rule.text] = evolve(record, unread_s=round(since_s))
+
     def note_reported(self, device: str, rule: Rule, reported: tuple[Reported, ...] | None) -> None:
         """See `State.reported`."""
         if (state := self.state(device, rule)) is not None:

@@ -229,7 +229,7 @@ class Limits:
                 self._tell_bound(rule.text, track.name)
                 changes += self._board.reset(name, rule) if former not in ("", track.name) else []
                 self._held.pop(rule, None)
-                self._skip_absence(rule, now_s, wall_s)
+                self._note_absence(rule, listener.feeds[track.origin[0]], now_s, wall_s)
             is_other = before is None or (before.track, before.rule) != (track, found.rule)
             if is_other and track not in waiting and track.value_at(wall_s) is not None:
                 waiting[track] = deque([(wall_s, track.value)])
@@ -284,10 +284,18 @@ class Limits:
         is_refuted = state and state.since_s is not None and old.covers(state.since_s)
         return self._board.reset(name, rule) if is_refuted else []
 
-    def _skip_absence(self, rule: Rule, now_s: float, wall_s: float) -> None:
-        """The time in which the node was off counts neither for an alarm nor against it."""
+    def _note_absence(self, rule: Rule, feed: Feed, now_s: float, wall_s: float) -> None:
+        """The time in which the node was off is a gap in the record.
+
+        If it is longer than GRACE_S, it counts neither for an alarm nor against it.
+        """
         state = self._board.state(self._context.name, rule)
-        if state is not None and state.row_s is not None and wall_s - state.row_s > GRACE_S:
+        if state is None or state.row_s is None:
+            return
+        # The limits also start anew when a model is loaded, while the address stays connected.
+        if feed.connected_s is None or feed.connected_s > state.row_s:
+            self._board.note_unread(self._context.name, rule, state.row_s)
+        if wall_s - state.row_s > GRACE_S:
             unknown = Judged(
                 times=np.array([state.row_s]),
                 verdicts=np.full(1, UNKNOWN, np.int8),

@@ -20,9 +20,10 @@ from gossipfl.tasks.live.registry import maker_of
 from gossipfl.tasks.teaching.labels import Fault
 from gossipfl.tasks.teaching.words import key_of
 
-# States and alarms in the sentence. Further ones are a number.
+# States, alarms and lasting changes in the sentence. Further ones are a number.
 STATES_MAX: Final = 3
-ALARMS_MAX: Final = 2
+ALARMS_MAX: Final = 6
+CHANGES_MAX: Final = 2
 # Letters of a name that stand for a kind of machine. Fewer are an abbreviation.
 KIND_MIN: Final = 3
 # Age of the newest reading from which its state is that of the past.
@@ -105,8 +106,8 @@ def describe_changes(view: FleetView) -> list[str]:
             more = f", with {count_of(others, 'earlier change')}" if others else ""
             day = since(newest.since_s, view.now_s)
             found.append(f"At {device.name}, {what} since {day}{more}.")
-    if len(found) > ALARMS_MAX:
-        found[ALARMS_MAX - 1 :] = [f"{len(found) - ALARMS_MAX + 1} more machines have changed."]
+    if len(found) > CHANGES_MAX:
+        found[CHANGES_MAX - 1 :] = [f"{len(found) - CHANGES_MAX + 1} more machines have changed."]
     return found
 
 

@@ -98,6 +98,39 @@ async def test_an_alarm_lasts_until_a_reading_is_back_and_names_its_gap(node, au
         assert only_alarm(node) == found
 
 
+@pytest.mark.parametrize("away_s", [3, 14, 50])
+async def test_a_short_crash_is_a_gap_of_each_alarm(node, autojump_clock, away_s):
+    rules = "air > 8", "air < 5", "air > 7 for 20 s"
+    async with node.watch(*rules):
+        for value, seconds in ((4.0, 10), (9.0, 30), (12.0, 2)):
+            lost_s = await send(node, value, seconds)
+        killed = dict(node.kept)
+    node.kept = killed
+    await trio.sleep(away_s)
+    async with node.watch(*rules):
+        back_s = await send(node, 9.0, 4)
+        records = [each.record for each in node.alarms.present]
+    gaps = [pytest.approx((lost_s, back_s), abs=2.1)] if away_s >= 10 else []
+    assert [([*each.gaps], each.unread_s) for each in records] == [(gaps, None)] * 3
+
+
+async def test_loading_a_model_is_no_gap(node, autojump_clock):
+    async with node.watch("air > 8"):
+        await send(node, 9.0, 10)
+        async with node.replacing_alarms():
+            await trio.sleep(15)
+        await send(node, 9.0, 4)
+        assert node.alarms.present[0].record.gaps == ()
+
+
+async def test_the_journal_names_no_extreme_of_an_alarm_that_lasts(node, autojump_clock):
+    async with node.watch("air > 8 for 20 s"):
+        for value, seconds in ((12.0, 6), (9.0, 30), (15.0, 4)):
+            await send(node, value, seconds)
+    (began,) = write_notes(node.named("alarm.began"), lambda _: "")
+    assert began.text == "attic: air > 8 for 20 s, began at 9 °C."
+
+
 async def test_a_duration_is_raised_by_the_reading_that_completes_it(node, autojump_clock):
     async with node.watch("air < 2 for 1 min"):
         await send(node, -9.0, 10)  # too brief for an alarm
@@ -136,7 +169,7 @@ def test_the_rows_of_a_file_give_the_same_record_however_they_arrive(fridge, mis
     parts = [rows] if together else rows.splitlines(keepends=True)
     *_, ended = (text for part in parts for text in node.look(620, part))
     assert ended.endswith(
-        "has ended. It lasted 5 min, from 08:00. Raised by 9.4 °C, highest 11.3 °C at 08:01, "
+        "has ended. It lasted 5 min, from 08:00. Began at 9.4 °C, highest 11.3 °C at 08:01, "
         "no readings from 08:01 to 08:05."
     )
 
@@ -193,7 +226,7 @@ async def test_the_journal_has_the_record_and_counts_the_alarms_of_a_day(node, a
             await send(node, value, 46)
             await send(node, 6.1, 310)
     began, ended = write_notes(node.named("alarm.began", "alarm.ended"), lambda _: "")
-    assert began.text == "attic: air > 8, raised by 9.4 °C."
+    assert began.text == "attic: air > 8, began at 9.4 °C."
     assert ended.text.startswith("attic: “air > 8” has ended. It held from ")
     assert began.remark.startswith("2 times since ")
 

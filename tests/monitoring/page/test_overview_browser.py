@@ -195,8 +195,23 @@ async def test_the_list_has_each_alarm_that_has_ended_with_its_record() -> None:
     rooms.limits = (Limit(rule="air > 8", column="air", value=8, alarms=alarms, records=records),)
     async with showing(rooms, "#room2", width=360) as tab:
         entries = [each for each in await tab.run(visible("li")) if "air > 8" in each]
-        assert ["raised by" in each for each in entries] == [True, False]
-        assert "5 minraised by 9.4\u00a0°C, highest 31.5\u00a0°C at " in entries[0]
+        assert ["began at" in each for each in entries] == [True, False]
+        assert "5 minbegan at 9.4\u00a0°C, highest 31.5\u00a0°C at " in entries[0]
         assert "no readings from" in entries[0]
         assert "within the limit" not in entries[0]
         assert "to 31.5" in await tab.run("document.querySelector('[aria-label^=air]').ariaLabel")
+
+
+async def test_the_dot_of_an_extreme_is_at_its_own_time() -> None:
+    draw = """(async () => {
+      const { Chart } = await import(new URL("chart.js", document.scripts[0].src));
+      const dots = [];
+      const chart = new Chart();
+      chart.grid = { start_s: -30, step_s: 60 };
+      chart.extremes = [{ extreme: 19.9, extreme_s: 28 }];
+      const pen = { beginPath() {}, fill() {}, arc: (x, y) => dots.push([x, y]) };
+      chart.markExtremes({ pen, x: Number, y: Number, use() {} });
+      return dots;
+    })()"""
+    async with showing(Rooms(), "#room2") as tab:
+        assert await tab.run(draw) == [[28, 19.9]]

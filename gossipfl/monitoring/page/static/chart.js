@@ -167,13 +167,12 @@ export class Chart {
     if (this.hasWild) this.markWild(sheet);
   }
 
-  /** A dot on the point that has the extreme of an alarm. */
+  /** A dot at the time of each alarm's extreme. The nearest point of the curve can be outside the alarm. */
   markExtremes({ pen, x, y, use }) {
-    const { start_s, step_s } = this.grid;
     use("bad");
     for (const { extreme, extreme_s } of this.extremes) {
       pen.beginPath();
-      pen.arc(x(start_s + (this.placeOf(extreme_s) + 0.5) * step_s), y(extreme), 3, 0, 2 * Math.PI);
+      pen.arc(x(extreme_s), y(extreme), 3, 0, 2 * Math.PI);
       pen.fill();
     }
   }

@@ -5,13 +5,13 @@ import { clock, date, instant, now } from "./words.js";
 // A shorter stretch is written with seconds.
 const BRIEF_S = 120;
 
-/** Such as "raised by 9.4 °C, no readings from 11:32 to 11:36", as `describe_record` in the node. */
+/** Such as "began at 9.4 °C, no readings from 11:32 to 11:36", as `describe_record` in the node. */
 export function describeRecord(record, hasEnded = false) {
   if (!record) return "";
   const { unit, value, extreme, extreme_s, is_below, crossings, gaps, until_s, unread_s } = record;
   const amount = (number) => `${String(number).replace(/^-/, "−")}${unit && `\u00a0${unit}`}`;
   return [
-    value !== null && `raised by ${amount(value)}`,
+    value !== null && `began at ${amount(value)}`,
     extreme !== null && extreme !== value && `${is_below ? "lowest" : "highest"} ${amount(extreme)} at ${time(extreme_s)}`,
     crossings > 1 && `crossed the limit ${crossings.toLocaleString("en")} times`,
     gaps.length > 0 && `no readings ${gaps.map(fromTo).join(" and ")}`,
