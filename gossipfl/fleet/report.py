@@ -64,6 +64,7 @@ class DeviceReport:
     title: the name of its only machine, or "". Viewers of earlier releases refuse it as a `name`.
     releases_alarms: its owner shows alarms and silences, which the cluster's protection hides. The
         silences are in the vitals of each machine, also of the only one.
+    withholds_alarms: this viewer gets none. It does not say whether the device has any rule.
     """
 
     machines: tuple[MachineReport, ...] = (MachineReport(),)
@@ -73,12 +74,14 @@ class DeviceReport:
     addresses: tuple[int, ...] = ()
     title: str = ""
     releases_alarms: bool = False
+    withholds_alarms: bool = False
 
     def urgent(self) -> object:
         """The part whose changes are sent at once."""
         return (
             self.words,
             self.releases_alarms,
+            self.withholds_alarms,
             [
                 (
                     *(each.vitals.troubles, each.fault, each.answer),
@@ -130,7 +133,9 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     rows = [*map(row, machines)]
     rules = [each[:TEXT_MAX] for each in report.rules[:LISTED_MAX]]
     words = report.words[:LISTED_MAX]
-    more = [report.title, True] if report.releases_alarms else [*filter(None, [report.title])]
+    more = [report.title, report.releases_alarms, report.withholds_alarms]
+    while more and not more[-1]:
+        more.pop()
     return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *more)))
 
 
@@ -159,6 +164,7 @@ def decode_report(packed: bytes) -> DeviceReport:
             addresses=tuple(each for each in addresses[:LISTED_MAX] if type(each) is int),
             title=readable(more[0]).replace("/", "-") if more and "" in names else "",
             releases_alarms=more[1:2] == [True],
+            withholds_alarms=more[2:3] == [True],
         )
 
 

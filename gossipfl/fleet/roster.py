@@ -416,6 +416,11 @@ class Roster:
             each.condition is Condition.LEARNING and each.rounds and not each.predictions
             for each in devices
         )
+        withholding = sorted(
+            each.name
+            for each in self._devices.values()
+            if each.report.withholds_alarms and "seed" not in each.roles
+        )
         return FleetView(
             cluster=self._cluster,
             now_s=now_s,
@@ -423,6 +428,7 @@ class Roster:
             classes=tuple(dict.fromkeys(name for each in targets for name in each.classes)),
             words=tuple(words)[:LISTED_MAX],
             unshown=self._unshown or (SOME_UNSHOWN if self._targets and lacking else ""),
+            withholding=() if self._hides_alarms else tuple(withholding),
         )
 
     def _judge(self, device: Device, now_s: float) -> State:

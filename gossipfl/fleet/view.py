@@ -296,6 +296,8 @@ class FleetView:
     notice: what the operator can do for the whole cluster, such as confirm its columns.
     words: those that people have taught, the most used first.
     privacy: a sentence on what the device has spent of its privacy budget. Only on its own page.
+    withholding: the devices that send no alarms, because the operator or their owner hides
+        predictions. Those of a protected cluster have `hides_alarms` instead.
     """
 
     cluster: str
@@ -306,6 +308,7 @@ class FleetView:
     notice: str = ""
     words: tuple[str, ...] = ()
     privacy: str = ""
+    withholding: tuple[str, ...] = ()
 
 
 def sort_devices(devices: Iterable[DeviceView]) -> tuple[DeviceView, ...]:

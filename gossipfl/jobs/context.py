@@ -273,8 +273,11 @@ class JobContext(Context):
 
     @property
     def shares_predictions(self) -> bool:
-        """Whether viewers get what the model predicts: operator and owner have to agree."""
-        is_offered = self.job.manifest is not None and self.job.manifest.show_predictions
+        """Whether viewers get predictions and alarms: operator and owner have to agree."""
+        if self.job.has_model or self.definitions is None:
+            is_offered = self.job.manifest is not None and self.job.manifest.show_predictions
+        else:  # limits raise alarms without a model
+            is_offered = self.definitions.shows_predictions
         is_allowed = self.agreement.protection.is_plain("predictions")
         return is_offered and is_allowed and not self.config.hide_predictions
 

@@ -153,6 +153,17 @@ class Definitions:
                 self.promised = agreement.protection
 
     @property
+    def shows_predictions(self) -> bool:
+        """The operator's newest choice, also if the device cannot run that definition."""
+        try:
+            agreement = self.accepted(self.newest)
+        except Untrusted:
+            return False
+        if isinstance(agreement, Draft):
+            return bool(agreement.options.get("show_predictions"))
+        return isinstance(agreement, Manifest) and agreement.show_predictions
+
+    @property
     def without_model(self) -> Draft:
         """The agreement of the device while it cannot use the first task."""
         return without_model(self.joined, self.promised or self.joined.protection)

@@ -60,6 +60,7 @@ class Viewed:
         return DeviceReport(
             machines=tuple(map(self._without_left_out, machines)),
             releases_alarms=is_released,
+            withholds_alarms=reader.is_viewer and not (is_shown or is_released),
             title=only.title if len(self._machines) == 1 and only.title != only.name else "",
             words=self._machines.words if has_words else (),
             page=await self._context.run_blocking(public_page, config),

@@ -12,6 +12,7 @@ import pytest
 import trio
 
 from gossipfl.cli.output.fleet_list import print_fleet
+from gossipfl.cluster.draft import Draft
 from gossipfl.common.json_records import from_json
 from gossipfl.config import build_config
 from gossipfl.errors import ConfigError
@@ -21,6 +22,7 @@ from gossipfl.fleet.view import Condition, DeviceView, FleetView
 from gossipfl.fleet.vitals import Trouble, Vitals
 from gossipfl.monitoring.alarms import hook
 from gossipfl.monitoring.alarms.link import address_key
+from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.monitoring.viewed import Viewed
 from gossipfl.monitoring.viewing import LOOK_S
 from gossipfl.operator.definitions.first_file import make_manifests
@@ -28,7 +30,7 @@ from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.runtime.clock import DeviceClock
 from tests.simulation.cluster import MANIFEST, until
-from tests.simulation.drafted import NOW_S, Drafted
+from tests.simulation.drafted import NOW_S, Drafted, manifest_of
 
 URL = "http://127.0.0.1:9/hook"  # nothing is sent: `sent` replaces the hook's queue
 TASKS = {"anomalies": True}, {"target": ("power",), "pieces": 0}
@@ -156,6 +158,7 @@ async def test_labels_need_a_viewer_and_an_owner_who_shows_predictions(
         await trio.sleep(10)
         hidden = shown(viewer)["room3"]
         assert (hidden.predictions, hidden.alarms, hidden.alarm_rules) == ((), (), ())
+        assert "Alarms of pi2 would not appear here" in describe_fleet(viewer.view())
         assert viewer.roster.report_of("room1").addresses
         assert not peer.roster.report_of("room1").addresses
         with pytest.raises(ConfigError, match="keeps its predictions"):
@@ -327,3 +330,55 @@ async def test_the_last_device_is_alone_soon_after_its_neighbours_have_failed(
         await trio.sleep(30)
         await cluster.stop(cluster.machines[0])
         await until(lambda: shown(viewer)["pi2"].condition is Condition.ALONE, within_s=45)
+
+
+@asynccontextmanager
+async def warm_before_a_model(
+    folder: Path, monkeypatch: Any, options: dict[str, Any], defined: Any = None, **own: Any
+) -> AsyncIterator[Viewer]:
+    """options: of the draft.  defined: a manifest that does not suit the device's columns."""
+    start_s = START_S - trio.current_time()
+    monkeypatch.setattr(DeviceClock, "__call__", lambda _: start_s + trio.current_time())
+    cluster = Drafted(folder, monkeypatch, Draft.of(MANIFEST.cluster, options))
+    if defined is not None:
+        cluster.operator.define([defined], {})
+    pi = cluster.admit("pi", data=write(folder / "room.csv", 20), alarm=["air > 10"], **own)
+    async with cluster.open():
+        viewer = cluster.watch()
+        await trio.sleep(60)
+        assert pi.agent.alarms.present
+        assert not pi.agent.context.job.has_model
+        assert (pi.agent.context.definitions.newest is None) == (defined is None)
+        yield viewer
+
+
+@pytest.mark.parametrize("defined", [None, manifest_of("flow", show_predictions=True)])
+async def test_a_viewer_sees_the_alarms_of_a_device_without_a_model(
+    autojump_clock, tmp_path, monkeypatch, defined
+):
+    options = {"show_predictions": defined is None}
+    async with warm_before_a_model(tmp_path, monkeypatch, options, defined) as viewer:
+        assert "Alarm at pi: air > 10 since " in describe_fleet(viewer.view())
+        (alarm,) = shown(viewer)["pi"].alarms
+        assert (alarm.record.crossings, alarm.record.value) == (1, None)
+        assert not await viewer.links.labelling.labels("pi")
+
+
+@pytest.mark.parametrize(
+    ("options", "defined", "is_hidden_by_owner", "said"),
+    [
+        ({}, None, False, "Alarms of pi would not appear here"),
+        ({"show_predictions": True}, None, True, "Alarms of pi would not appear here"),
+        ({"show_predictions": True}, manifest_of("flow"), False, "Alarms of pi would not appear"),
+        ({"show_predictions": True, "secure_aggregation": True}, None, False, "cannot see the"),
+    ],
+)
+async def test_a_device_whose_alarms_are_hidden_is_not_called_well(
+    autojump_clock, tmp_path, monkeypatch, options, defined, is_hidden_by_owner, said
+):
+    async with warm_before_a_model(
+        tmp_path, monkeypatch, options, defined, hide_predictions=is_hidden_by_owner
+    ) as viewer:
+        assert (shown(viewer)["pi"].alarms, shown(viewer)["pi"].alarm_rules) == ((), ())
+        assert said in describe_fleet(viewer.view())
+        assert " well" not in describe_fleet(viewer.view())

@@ -21,6 +21,10 @@ from gossipfl.monitoring.page.machines import (
 # What a device that is well can do instead of learning.
 _PAUSES: Final = {Condition.RESTING: "paused training", Condition.WAITING: "not begun to learn"}
 _DISCLOSE: Final = "The cluster keeps them private. `gossipfl disclose alarms` there shows them."
+_NONE_VISIBLE: Final = "No problem is visible from here."
+_WITHHELD: Final = (
+    "Alarms of {names} would not appear here, because the cluster or the device hides predictions."
+)
 _ADMIT: Final = "Only viewers get them. Admit it again as a viewer, as described below."
 
 
@@ -65,9 +69,12 @@ def make_headline(view: FleetView) -> Headline:
     devices = by_device(view.devices)
     machines = describe_machines(view)
     rest = [f"{machines}."] if machines else []
+    if view.withholding:
+        rest.append(_WITHHELD.format(names=join_names(view.withholding)))
     if not concerns:
-        return Headline((), _describe_well(devices), " ".join([*rest, *_describe_pauses(devices)]))
-    if not any(each.predictions for each in view.devices):
+        well = _NONE_VISIBLE if view.withholding else _describe_well(devices)
+        return Headline((), well, " ".join([*rest, *_describe_pauses(devices)]))
+    if not (view.withholding or any(each.predictions for each in view.devices)):
         doubtful = (each for each in view.devices if needs_attention(each) or each.is_silent)
         unwell = {each.device or each.name for each in doubtful}
         if count := len(devices) - len(unwell):
