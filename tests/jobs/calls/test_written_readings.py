@@ -1,6 +1,5 @@
 """Readings that state a unit, are written as texts, or are several rows."""
 
-import pandas as pd
 import pytest
 
 from gossipfl.api.readings import as_named
@@ -112,6 +111,7 @@ def test_other_times_are_refused(text, reason):
 
 
 def test_a_row_of_pandas_has_readings_by_name_but_a_signal_has_none():
+    pd = pytest.importorskip("pandas")
     assert as_named(pd.Series({"a": 1, "mode": "eco"})) == [{"a": 1, "mode": "eco"}]
     assert as_named(pd.Series([1.0, 2.0])) is None
 
