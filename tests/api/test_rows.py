@@ -1,7 +1,6 @@
 """Each row of the data gets its own prediction, in the order of the data."""
 
 import numpy as np
-import pandas as pd
 import pytest
 
 import gossipfl
@@ -103,7 +102,7 @@ def test_a_table_with_one_sensor_in_each_row_has_the_last_reading_of_the_others(
 
 
 def frame_of(**columns):
-    return pd.DataFrame(columns)
+    return pytest.importorskip("pandas").DataFrame(columns)
 
 
 NAN = float("nan")
