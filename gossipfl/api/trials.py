@@ -1,11 +1,11 @@
 """Tries gossipfl on earlier logs: the Python forms of `gossipfl compare` and `gossipfl replay`."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
-from gossipfl.api.data import Data, find_data
+from gossipfl.api.data import Data, find_data, is_frame
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.warn import warn_caller
 from gossipfl.errors import ConfigError
@@ -126,7 +126,7 @@ def compare_devices(
 
 @keywords_in_errors()
 def replay(
-    logs: "Place | Sequence[Place]",
+    logs: "Place | Iterable[Place]",
     *,
     alone: bool = False,
     history_days: float | Mapping[str, float] = HISTORY_DAYS,
@@ -161,7 +161,8 @@ def replay(
     return Replay(found)
 
 
-def _paths(given: Sequence[Any]) -> list[Path]:
-    if not given or not all(isinstance(each, str | PathLike) for each in given):
+def _paths(given: Iterable[Any]) -> list[Path]:
+    places = [] if is_frame(given) else list(given)
+    if not places or not all(isinstance(each, str | PathLike) for each in places):
         raise ConfigError("give the path of a file or folder for each device")
-    return [*map(Path, given)]
+    return [*map(Path, places)]

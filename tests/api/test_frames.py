@@ -9,7 +9,7 @@ import pytest
 
 import gossipfl
 from gossipfl.api.data import find_data
-from gossipfl.errors import DataError, TooFewRows
+from gossipfl.errors import ConfigError, DataError, TooFewRows
 
 
 @pytest.fixture
@@ -81,6 +81,11 @@ def test_where_selects_rows(plants):
 def test_a_comparison_asks_for_the_column_of_devices(plants):
     with pytest.raises(DataError, match="the data frame: which rows are of which device"):
         gossipfl.compare_devices(plants, target="watered")
+
+
+def test_a_replay_asks_for_files(plants):
+    with pytest.raises(ConfigError, match="give the path of a file or folder"):
+        gossipfl.replay(plants)
 
 
 def test_a_comparison_finds_the_devices_in_a_column(plants):

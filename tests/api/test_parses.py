@@ -49,7 +49,7 @@ def log(tmp_path):
         lambda log: gossipfl.train(log, target="power", ahead=2, epochs=1),
         lambda log: gossipfl.compare_devices(log, group="pump", target="power", rounds=1),
         lambda log: gossipfl.simulate(log, target="power", nodes=2, rounds=1),
-        gossipfl.replay,
+        lambda log: gossipfl.replay(log.parent.glob("*.csv")),
     ],
     ids=["train", "numbered classes", "a total", "forecast", "compare", "simulate", "replay"],
 )
