@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import trio
 
+from gossipfl.data.resampling.expiry import READINGS_MIN
 from tests.equipment.mosquitto import MOSQUITTO, free_port, mosquitto
 from tests.loopback.test_monitoring import kill
 from tests.loopback.test_reminders import GOSSIPFL, PATIENCE_S, ask, publish
@@ -29,14 +30,21 @@ async def test_a_brief_peak_and_a_gap_stay_on_the_page_after_a_crash(tmp_path: P
     node += ["--alarm", "air > 8", "--row-s", "2"]
     run = partial(trio.run_process, stdout=subprocess.DEVNULL, deliver_cancel=kill, check=False)
     run = partial(run, node, env={**os.environ, "HOME": str(tmp_path)})
-    readings = [5.2]
+    readings, sent = [5.2], []
 
     async def measure() -> None:
         """Each reading once, and the last one again and again."""
         while True:
-            for value in [*readings]:
+            values, readings[:] = [*readings], readings[-1:]
+            for value in values:
                 await publish(broker, "room/air", json.dumps({"temperature": value}))
-            del readings[:-1]
+            sent.extend(values)
+            await trio.sleep(0.5)
+
+    async def show_pace() -> None:
+        """A node notices a gap only after enough readings to know their interval."""
+        sent.clear()
+        while len(sent) < 2 * READINGS_MIN:  # noqa: ASYNC110
             await trio.sleep(0.5)
 
     async def open_page() -> None:
@@ -54,6 +62,7 @@ async def test_a_brief_peak_and_a_gap_stay_on_the_page_after_a_crash(tmp_path: P
             readings[:] = [9.4, 11.3, 8.004]
             await see(tab, ".chart figcaption", "5.2 to 11.3 · newest: 8.004")
             await see(tab, "p.alarm", "air > 8, began at 9.4")
+            await show_pace()
             readings.clear()
             await see(tab, "p.alarm", "no readings since")
             process.send_signal(signal.SIGKILL)

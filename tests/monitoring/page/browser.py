@@ -150,7 +150,8 @@ async def open_browser() -> AsyncIterator[Tab]:
                 yield tab
             finally:
                 process.terminate()
-                await process.wait()
+                with trio.CancelScope(shield=True):
+                    await process.wait()
 
 
 def _pipe() -> tuple[int, int]:
