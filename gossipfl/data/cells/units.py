@@ -108,3 +108,8 @@ def conversion(given: str, wanted: str) -> tuple[float, float] | None:
     if {quantity, other} == {TEMPERATURE, DIFFERENCE}:
         return factor / divisor, 0.0
     return (factor / divisor, (offset - shift) / divisor) if quantity == other else None
+
+
+def scale_between(given: str, wanted: str) -> tuple[float, float] | None:
+    """`conversion` for units as devices spell them."""
+    return conversion(stated_unit(given) or given, stated_unit(wanted) or wanted)

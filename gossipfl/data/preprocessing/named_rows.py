@@ -8,7 +8,7 @@ import numpy as np
 
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
-from gossipfl.data.cells.units import stated_unit, unit_of_name
+from gossipfl.data.cells.units import scale_between, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import SAME, change_to, with_units
 from gossipfl.data.format import FileFormat
@@ -16,7 +16,6 @@ from gossipfl.data.preprocessing.conversion import Conversion, Origin, find_step
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
-from gossipfl.data.records.values import scale_between
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, code_texts, number_column
 from gossipfl.data.transforms.statistics import Scale

@@ -7,7 +7,12 @@ from typing import Final, NamedTuple
 
 from attrs import field, frozen
 
-from gossipfl.data.cells.units import conversion, find_unit, stated_unit, unit_of_name
+from gossipfl.data.cells.units import (
+    find_unit,
+    scale_between,
+    stated_unit,
+    unit_of_name,
+)
 from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, split_unit
 from gossipfl.data.records.readings import Value
 
@@ -64,11 +69,6 @@ TEXT: Final = LeftOut("text")
 def canonical_unit(text: str) -> str:
     """Unusual units keep their spelling, which is that of recorded columns."""
     return find_unit(stated_unit(text)) or text.strip()
-
-
-def scale_between(given: str, wanted: str) -> tuple[float, float] | None:
-    """`conversion` for units as devices spell them."""
-    return conversion(stated_unit(given) or given, stated_unit(wanted) or wanted)
 
 
 def scale_by_name(name: str, given: str, wanted: str) -> tuple[float, float] | None:

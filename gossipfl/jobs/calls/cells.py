@@ -9,12 +9,11 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
-from gossipfl.data.cells.units import stated_unit
+from gossipfl.data.cells.units import scale_between, stated_unit
 from gossipfl.data.cells.words import FLAGS, is_missing, name_key
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX, find_slots
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.recipe import ColumnRule
-from gossipfl.data.records.values import scale_between
 from gossipfl.data.results.matching import Cell
 from gossipfl.jobs.calls.limits import TEXT_MAX, UNFIT, Refusal
 

@@ -14,7 +14,7 @@ from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.data.records.values import scale_between
+from gossipfl.data.cells.units import scale_between
 from gossipfl.sources.homeassistant.connection import (
     TOO_LARGE,
     Connection,

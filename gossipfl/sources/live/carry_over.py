@@ -4,8 +4,8 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+from gossipfl.data.cells.units import scale_between
 from gossipfl.data.readers.recorded import is_recorded
-from gossipfl.data.records.values import scale_between
 from gossipfl.sources.live.columns import RecordedColumn
 from gossipfl.sources.live.day import Day, Line, day_name
 from gossipfl.sources.live.rows import cell_text

@@ -9,8 +9,9 @@ import msgpack
 from attrs import evolve, frozen
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.data.cells.units import scale_between
 from gossipfl.data.kinds import ColumnKind
-from gossipfl.data.records.values import scale_between, scale_by_name
+from gossipfl.data.records.values import scale_by_name
 from gossipfl.sources.live.day import Line
 from gossipfl.sources.live.rows import Row, cell_text, heading
 from gossipfl.sources.live.table import SENSORS_MAX, Table

@@ -10,8 +10,8 @@ from typing import Final, TextIO
 
 from gossipfl.common.systems import system
 from gossipfl.data.cells.spreadsheets import without_marks
+from gossipfl.data.cells.units import scale_between
 from gossipfl.data.readers.recorded import TIME
-from gossipfl.data.records.values import scale_between
 from gossipfl.errors import ConfigError
 from gossipfl.runtime.outfile import check_place, write_whole
 from gossipfl.sources.live.rows import (

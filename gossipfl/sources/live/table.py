@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from gossipfl.data.cells.machines import front_end_of
+from gossipfl.data.cells.units import scale_between
 from gossipfl.data.cells.words import name_key, name_words
 from gossipfl.data.readers.recorded import TIME
-from gossipfl.data.records.values import scale_between, scale_by_name
+from gossipfl.data.records.values import scale_by_name
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.selection import NAME_LENGTH_MAX, Selection, kind_of
 from gossipfl.sources.live.successors import Successors

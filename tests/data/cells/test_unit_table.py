@@ -5,8 +5,7 @@ from pathlib import Path
 import pytest
 
 from gossipfl.data.cells.unit_table import ALIASES, UNITS, USUAL
-from gossipfl.data.cells.units import find_unit, stated_unit, unit_of_name
-from gossipfl.data.records.values import scale_between
+from gossipfl.data.cells.units import find_unit, scale_between, stated_unit, unit_of_name
 
 # The convertible units of Home Assistant 2026.12, each with the amount that equals the others.
 EQUAL = [
