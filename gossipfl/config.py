@@ -93,20 +93,22 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     machine: tuple[str, ...] = setting(
         (),
-        "Name of a machine; repeatable, or with commas. With room2, the sensor room2_air becomes "
-        "its column air. Files get the names in their order. Default: the names of several files, "
-        "or the device's name.",
+        "Name of a monitored machine; repeatable, or with commas. For a machine named room2, the "
+        "sensor room2_air becomes the column air. With several --data files, give the names in "
+        "the same order. Default: the names of several files, or the device's name.",
     )
     row_s: float | None = setting(
         None,
-        "Seconds between two rows that are recorded from addresses. Default: 60, or those of "
-        "the cluster's model if it depends on them, as for anomalies. With other clusters from "
-        "--like, give the step of that file.",
+        "Seconds between two rows that are recorded from live sensors. Default: 60, or the "
+        "interval of the cluster's model if that depends on it, as in anomaly detection. For any "
+        "other cluster that was created with --like FILE, give the interval between that file's "
+        "rows.",
         optional(gt(0)),
     )
     recording_mb: float = setting(
         50.0,
-        "Megabytes of recorded rows to keep. The oldest go first, apart from those with results.",
+        "Megabytes of recorded rows to keep. The oldest rows are deleted first, except those that "
+        "have a result.",
         gt(0),
     )
     anomalies: bool = setting(
@@ -114,15 +116,19 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     target: str | None = setting(None, "Column that a new cluster learns to predict.")
     ahead: int | None = setting(
-        None, "Hours for which a new cluster forecasts --target.", optional([ge(1), le(48)])
+        None,
+        "Number of hours ahead for which a new cluster forecasts --target.",
+        optional([ge(1), le(48)]),
     )
     without: tuple[str, ...] = setting(
         (),
-        "Column that stays on this device, with its name and texts; repeatable. A cluster that "
-        "this device makes also leaves it out for all others.",
+        "Column to keep on this device; repeatable. Neither its name nor its text values are "
+        "sent. If this device creates the cluster, all other devices leave the column out too.",
     )
     hidden: tuple[int, ...] = setting(
-        (), "Units in a hidden layer of a new cluster's model. Repeatable, first layer first."
+        (),
+        "Number of units in a hidden layer of a new cluster's model. Repeat it for each "
+        "layer, starting at the input.",
     )
     privacy: str | None = setting(
         None,
@@ -132,7 +138,7 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     secure_aggregation: bool = setting(
         False,
-        "Secure aggregation in a new cluster. It trains with 3 devices or more.",
+        "Use secure aggregation in a new cluster. Training then needs at least 3 devices.",
         is_switch=True,
     )
     flower: str | None = setting(None, "Instead of data: a Flower ClientApp, package.module:name.")
@@ -154,8 +160,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     explore: bool = setting(
         True,
-        "Try random actions in --environment, and train. Without it, the node only follows the "
-        "cluster's policy.",
+        "Try random actions in --environment, and train. With --no-explore, the node only follows "
+        "the cluster's policy.",
     )
     step_timeout_s: float = setting(
         60.0, "Seconds that one step of --environment may take before it counts as a fault.", gt(0)
@@ -168,7 +174,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     listen: str = setting(
         ":7411",
-        "Address to accept links on, [HOST]:PORT. No host: all addresses. Port 0: a free one.",
+        "Address to accept links on, [HOST]:PORT. Without a host, the node listens on all "
+        "addresses. Port 0 picks a free port.",
     )
     listen_web: str | None = setting(
         None,
@@ -185,7 +192,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     mdns: bool = setting(True, "Find peers by multicast DNS.")
     interface: tuple[str, ...] = setting(
-        (), "Own IP address to use for mDNS; repeatable. Default: all."
+        (),
+        "IP address of the network interface to use for mDNS; repeatable. Default: all interfaces.",
     )
     hints: bool = setting(True, "Also connect to members that neighbours report.")
     advertise: tuple[str, ...] = setting(
@@ -208,31 +216,35 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     pictures_mb: float = setting(
         20.0,
-        "Megabytes for the pictures of events and labels that a node with a camera keeps for its "
-        "page. 0 keeps none, and deletes those that it has.",
+        "Megabytes of storage for the camera pictures of events and labels that the page shows. 0 "
+        "keeps no pictures, and deletes the stored ones.",
         ge(0),
     )
     hide_predictions: bool = setting(
         False,
-        "Send no predictions or alarms to viewers. They get them in a cluster that a node has "
-        "made, and in others with --show-predictions, unless the cluster is protected.",
+        "Send no predictions or alarms to viewers such as `gossipfl watch`. By default, viewers "
+        "get them if a node has created the cluster, or if the cluster has --show-predictions. "
+        "Secure aggregation and differential privacy hide them.",
     )
     require: tuple[str, ...] = setting(
         (),
-        "Protection without which the node refuses a cluster: secure-aggregation, privacy for "
-        "differential privacy with any epsilon, or privacy-per-day for per=day; repeatable.",
+        "Protection that a cluster must have, or the node refuses it; repeatable. The choices are "
+        "secure-aggregation, privacy (differential privacy with any epsilon) and privacy-per-day "
+        "(the same with per=day).",
         deep_iterable(in_(("secure-aggregation", "privacy", "privacy-per-day"))),
     )
     allow_downgrade: bool = setting(
         False,
-        "Accept less protection than the device has had: from the newest definition, or in "
-        "another cluster. If it stays in a script, it accepts nothing later.",
+        "Accept less protection than the device has had so far, in the cluster's newest "
+        "definition or in another cluster. It works once: if you leave it in a script, it does "
+        "not accept later downgrades.",
         is_switch=True,
     )
     unused_rows: bool = setting(
         False,
-        "State that no device has learnt the present rows with differential privacy. Otherwise "
-        "they count as spent if this device replaces another, or if its state is in memory.",
+        "Confirm that no device has trained on the present rows with differential privacy. "
+        "Without this flag, their privacy budget counts as spent if this device replaces another, "
+        "or keeps its state in memory.",
         is_switch=True,
     )
     preset: str = setting(
@@ -242,7 +254,11 @@ class NodeConfig(Sensitivity, FormatFields):
         in_(tuple(PRESETS)),
     )
     view: int = setting(
-        4, "Number of links to keep. Higher: models mix faster, more memory.", ge(1), le(64)
+        4,
+        "Number of links to other nodes to keep open. More links spread updates faster, and use "
+        "more memory.",
+        ge(1),
+        le(64),
     )
     view_max: int = setting(8, "Largest number of links to accept.", ge(1), le(64))
     topology: str | None = setting(
@@ -259,38 +275,42 @@ class NodeConfig(Sensitivity, FormatFields):
     rule: str | type | None = setting(
         None,
         "Aggregation rule that merges this node's model with the newest one of each neighbour: "
-        "FILE.py:Class, a plug-in's name, or one of `gossipfl seed`. The cluster needs --scheme "
-        "plain, which a new one gets. Default: each exchange averages two models.",
+        "FILE.py:Class, a plug-in's name, or one of `gossipfl seed`. The cluster must use "
+        "--scheme plain, which a new cluster then does automatically. Default: each exchange "
+        "averages two models.",
         metavar="NAME",
     )
     scheme: str | type | None = setting(
         None,
-        "FILE.py:Class with the cluster's codec, if that has no package. A new cluster gets this "
-        "scheme, which can also be one of `gossipfl cluster define`.",
+        "Codec of the cluster's updates, as FILE.py:Class, if it is not installed as a package. A "
+        "new cluster uses this scheme. There it can also be any --scheme of `gossipfl cluster "
+        "define`.",
         metavar="NAME",
     )
     interval_s: float | None = setting(
         None,
-        "Mean seconds between rounds. Default: from 0.08 while the model improves to 320 once it "
-        "does not, and 5 where the pace must be steady.",
+        "Mean seconds between training rounds. Default: automatic, from 0.08 s while the model "
+        "improves to 320 s when it has stopped improving. Clusters that need a steady pace use 5 "
+        "s.",
         optional(gt(0)),
     )
     bytes_per_day: int | None = setting(
         None,
-        "Maximum number of bytes to send in any 24 hours, with the headers of packets. To keep it, "
-        "the node sends smaller updates and skips exchanges. Alarms, MQTT, the page and sensors "
-        "are exempt.",
+        "Maximum number of bytes to send in any 24 hours, including packet headers. To stay below "
+        "it, the node sends smaller updates and skips exchanges. Alarms, MQTT, the page and "
+        "sensors are exempt.",
         optional(ge(DAY_MIN)),
     )
     max_message_bytes: int | None = setting(
         None,
-        "Maximum length of a message of an exchange, in bytes. Updates get smaller.",
+        "Maximum size of one message in a model exchange, in bytes. The node shrinks its updates "
+        "to fit.",
         optional(ge(MESSAGE_MIN)),
     )
     fallback_below: int = setting(
         2,
-        "Minimum number of living neighbours, unless the cluster has no more. With fewer, the "
-        "node uses a seed.",
+        "Number of live neighbours below which the node uses a seed. In a small cluster, it is "
+        "enough that all other members are neighbours.",
         ge(1),
         le(64),
     )
@@ -324,7 +344,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     suspicion: int = setting(
         4,
-        "Probe intervals, times log10 of the members, before a suspected member counts as dead.",
+        "Number of probe intervals before an unresponsive member counts as dead. It is multiplied "
+        "by log10 of the number of members.",
         ge(1),
     )
     shuffle_interval_s: float = setting(
@@ -338,20 +359,22 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     alarm: tuple[str, ...] = setting(
         (),
-        "Condition of your machine to be told about: a class that the model predicts, such as "
-        "clogged or 'not ok', or a limit of a column, such as 'temperature > 80', also with a "
-        "duration, as in 'clogged for 10 min'; repeatable. Options follow semicolons: '; during "
-        "Mon-Fri 18:00-06:00', '; to RECEIVER', '; repeat 10 min' and '; urgent'.",
+        "Condition that raises an alarm; repeatable. It is a predicted class, such as clogged or "
+        "'not ok', or a limit on a column, such as 'temperature > 80'. It can have a duration, as "
+        "in 'clogged for 10 min'. Add options after semicolons: '; during Mon-Fri 18:00-06:00', "
+        "'; to RECEIVER', '; repeat 10 min' and '; urgent'.",
     )
     alarm_url: tuple[str, ...] | None = setting(
         None,
-        "Address that gets a message when an alarm or a silence begins or ends: a webhook such as "
-        "https://ntfy.example/pumps, or with gossipfl[apprise] one such as tgram://TOKEN/CHAT; "
-        "repeatable. With http://, others on the network can read it.",
+        "URL to notify when an alarm or a silence (see --silence) begins or ends; repeatable. It "
+        "is a webhook, such as https://ntfy.example/pumps. If gossipfl[apprise] is installed, it "
+        "can also be a service such as tgram://TOKEN/CHAT. With http://, others on the network "
+        "can read the messages.",
     )
     alarm_receiver: tuple[str, ...] = setting(
         (),
-        "NAME=URL: an address that gets only the alarms whose rule has '; to NAME'; repeatable.",
+        "Named receiver of alarms, as NAME=URL; repeatable. It gets only the alarms whose rule "
+        "contains '; to NAME'.",
     )
     alarm_repeat_interval: str = setting(
         "off",
@@ -360,7 +383,7 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     alarm_group_wait: str = setting(
         "off",
-        "Time for which a message waits, such as '30 s', so that alarms that begin together are "
+        "Time to delay a message, such as '30 s', so that alarms that begin together are sent in "
         "one message.",
     )
     alarm_quiet_hours: tuple[str, ...] = setting(
@@ -373,24 +396,24 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     alarm_command: str | None = setting(
         None,
-        "Program to run when an alarm or a silence begins or ends. Its only argument is a sentence "
-        "about it.",
+        "Program to run when an alarm or a silence begins or ends. Its only argument is a "
+        "sentence that describes the event.",
     )
     silence: str = setting(
         "auto",
-        "Time without new rows after which they count as silent, such as '10 min'. That is a "
-        "problem, and a message wherever alarms go. auto: much longer than usual, and at least 2 "
-        "minutes. off disables it.",
+        "Time without new rows after which a machine counts as silent, such as '10 min'. A "
+        "silence is shown as a problem, and is reported like an alarm. auto waits much longer "
+        "than the usual gap between rows, and at least 2 minutes. off disables it.",
     )
     sure: float | None = setting(
         None,
-        "Confidence threshold: percentage below which a predicted class is unknown, such as 90. "
-        "Alarms ignore such rows. Default: the most probable class always counts.",
+        "Confidence threshold in percent, such as 90. A less certain class counts as unknown, and "
+        "alarms ignore that row. Default: the most probable class always counts.",
         optional([gt(1), le(100)]),  # 0.9 is meant as a share
     )
     mqtt: str | None = setting(
         None,
-        "MQTT broker, HOST[:PORT]. It gets the node's state and what the model says about the "
+        "MQTT broker, HOST[:PORT]. The node publishes its state there, and the prediction for the "
         "newest row. Home Assistant adds the node as a device.",
     )
     mqtt_user: str | None = setting(None, "User name for the MQTT broker.")
@@ -400,9 +423,9 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     mqtt_plain: bool | None = setting(
         None,
-        "Connect to the MQTT broker without TLS, so that others on the network can read password "
-        "and predictions. Default: only if the broker is on this device, and without "
-        "--mqtt-authority.",
+        "Connect to the MQTT broker without TLS. Others on the network can then read the password "
+        "and the predictions. Default: on only if the broker is on this device and "
+        "--mqtt-authority is not set.",
     )
     checkpoint_interval_s: float = setting(
         USUAL_CHECKPOINT_S,
@@ -416,45 +439,47 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     rows_max: int = setting(
         100_000,
-        "Maximum number of rows to train on, shared by all tasks and machines. From more rows, the "
-        "node keeps a random sample, with some rows of each class. A single file that has more at "
-        "the start keeps them, up to 128 MiB.",
+        "Maximum number of rows to train on, shared by all tasks and machines. If there are more, "
+        "the node keeps a random sample that includes every class. If a single file already has "
+        "more rows at the start, the node keeps up to 128 MiB of them.",
         ge(1),
         le(10_000_000),
     )
     newest_rows: int = setting(
         0,
-        "Number of newest rows to prefer in training, for example those of a week: 70 % of the "
-        "examples are from them, so the model follows new habits. Of windows and forecasts, it is "
-        "the number of examples. 0: all rows count equally, as always with "
-        "differential privacy.",
+        "Number of newest rows to prefer in training, such as one week's rows. They supply 70 % "
+        "of the training examples, so the model follows new habits. For windows and forecasts, "
+        "the number counts examples instead of rows. With 0, or with differential privacy, all "
+        "rows count equally.",
         ge(0),
     )
     own_offsets: bool = setting(
         True,
-        "Answer with a model of this device's own, built on the cluster's shared model and on the "
-        "labelled rows here. It never leaves the device. Without it, the shared model answers.",
+        "Answer with the device's own model, which learns from this device's labelled rows and "
+        "from the shared model. The node never sends it to other devices. With --no-own-models, "
+        "the shared model answers.",
     )
     share_summaries: bool = setting(
         True,
-        "Send summaries of groups of at least ten labelled rows, so that the cluster keeps what "
-        "only this device has met. Without it, they stay here, and those sent earlier are "
-        "withdrawn.",
+        "Send summaries of the labelled rows, so that the cluster remembers cases that only this "
+        "device has seen. Each summary covers at least ten rows. With --no-share-summaries, the "
+        "node sends none, and withdraws those that it has sent.",
     )
     forget_before: str | None = setting(
         None,
-        "A date or time, such as 2026-03-01. The cluster drops its summaries of this device's "
-        "earlier rows, unless the files still have these rows.",
+        "Date or time before which the cluster forgets this device's rows, such as 2026-03-01. It "
+        "drops their summaries, unless the files still contain these rows.",
     )
     folder_interval_s: float = setting(
         10.0,
-        "Seconds between checks for new files and rows. Appended rows are read when they are a "
-        "twentieth of all rows, or after 60 checks.",
+        "Seconds between checks for new files and rows. The node reads appended rows once they "
+        "make up 5 % of all rows, or after 60 checks.",
         gt(0),
     )
     drift_warning: float = setting(
         0.3,
-        "Distance of new readings from the first ones, 0 to 1, that causes a warning.",
+        "Threshold for a warning about drift, from 0 to 1. Drift is how much new readings differ "
+        "from the first ones.",
         gt(0),
         le(1),
     )
@@ -462,22 +487,22 @@ class NodeConfig(Sensitivity, FormatFields):
         0.0, "Seconds between measurements of the event loop's delay; 0 disables them.", ge(0)
     )
     rounds: int = setting(
-        0, "Number of rounds after which the node stops; 0: it runs until stopped.", ge(0)
+        0, "Number of rounds after which the node exits. 0 disables this limit.", ge(0)
     )
     stop_after: int = setting(
         0,
         "Number of evaluations without a better loss after which the node stops training. It "
-        "continues to exchange models, ever less often. 0: it always trains.",
+        "still exchanges models, at growing intervals. 0 disables this limit.",
         ge(0),
     )
     train_when: str | None = setting(
         None,
-        "Conditions for training, with commas between them: charging, battery > 50, temperature < "
-        "70, load < 0.7, not metered, 22:00-06:00. While one does not apply, the node only "
+        "Conditions for training, separated by commas: charging, battery > 50, temperature < 70, "
+        "load < 0.7, not metered, 22:00-06:00. Unless all of them are met, the node only "
         "exchanges models. Default: it always trains.",
     )
     seed: int | None = setting(
-        None, "Random seed of all random choices. Default: from the system.", optional(ge(0))
+        None, "Random seed of the node. Default: chosen by the operating system.", optional(ge(0))
     )
 
     def __attrs_post_init__(self) -> None:

@@ -61,19 +61,29 @@ RENEW: Final = (
 @click.option(
     "--role",
     type=click.Choice([PEER, "seed", GATEWAY, "viewer"]),
-    help="What it admits: nodes that train, seed nodes, the microcontrollers of a gateway, or "
-    "computers that only run `gossipfl watch`. Default: peer, or the role of --replace.",
+    help="Role of the invited devices. A peer trains, a seed is an optional server, a gateway "
+    "serves microcontrollers, and a viewer only runs `gossipfl watch`. Default: peer, or the role "
+    "of the device that --replace names.",
 )
 @click.option(
     "--replace",
     metavar="NAME",
-    help="Give the invited device the name of this one, which is revoked when the new one joins.",
+    help="Name of a device to replace. The invited device takes over the name, and the old one is "
+    "revoked when the new one joins.",
 )
 @ANY_SIZE
 @click.option("--list", "lists", is_flag=True, help="List the invitations and their devices.")
-@click.option("--withdraw", type=int, metavar="NUMBER", help="Withdraw this invitation.")
+@click.option(
+    "--withdraw",
+    type=int,
+    metavar="NUMBER",
+    help="Number of an invitation to withdraw, as --list shows it.",
+)
 @CLUSTER
-@state_option("Directory of the node that answers. Needed only if the command does not find it.")
+@state_option(
+    "State directory of the node that admits the devices. Needed only if the command does not "
+    "find it."
+)
 @config_options(*NETWORK_KEYS)
 def invite(
     devices: int,
@@ -87,16 +97,18 @@ def invite(
     state: Path,
     **flags: Any,
 ) -> None:
-    """Print an invitation, with which other devices join the cluster.
+    """Print an invitation that lets other devices join the cluster.
 
-    The node on this computer answers them, also through a seed. Without one, the command stays and
-    answers through the members. Keep the invitation secret: it admits any device that has it.
+    The node on this computer admits the devices, either directly or through a seed. If no node runs
+    here, the command keeps running and admits them through the cluster's members. Keep the
+    invitation secret: any device that has it can join.
 
     \b
     here:         gossipfl cluster invite --devices 2
     each device:  gossipfl node --join INVITATION --data readings.csv --save
 
-    With --role seed, the members call the seed at --peer HOST:PORT. So they need no open port.
+    With --role seed, give the seed's address as --peer HOST:PORT. The members then connect to the
+    seed, so they need no open port.
     """
     issues = bool(given_options() & {"devices", "valid", "role", "replace"})
     if [issues, lists, withdraw is not None].count(True) > 1:

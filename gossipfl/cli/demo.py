@@ -45,28 +45,30 @@ SUBJECTS: Final = {
 def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> None:
     """See what several devices learn together. Processes on this computer play the devices.
 
-    rooms: two devices look after five cold rooms, here and on web pages with their curves. The
-    readings come from a simulated PLC. One room is unusual. When the owner names an earlier event
-    of another room, its device knows the word. Then you can name a fault yourself.
+    rooms: two devices monitor five cold rooms, whose readings come from a simulated PLC. You see
+        the results here, and as charts on web pages. One room behaves unusually. The owner names an
+        earlier fault in another room, and the first room's device then recognises that fault.
+        Afterwards you can name a fault yourself.
 
-    pumps: the models of five water pumps learn from a column with labels. One pump clogs while you
-    watch. Nobody has labelled its readings, so it has learned the word from the others.
+    pumps: five water pumps learn from a column of labels. One pump clogs while you watch. Its own
+        readings have no labels, but it recognises the fault because it has learnt from the others.
 
-    cameras: two devices watch a drawn gate each. One is taught "gate open", and the other then
-    recognises it by day and by night. This takes about a minute, and needs the extra pictures.
+    cameras: two devices each watch a simulated gate. One is taught "gate open", and the other then
+        recognises it by day and by night. This takes about a minute, and needs gossipfl[pictures].
 
     wearables: eight processes learn to recognise seven exercises. Each one has the smartwatch data
-    of one person. They are tested with the data of two other people, alone, together and pooled.
-    This takes under a minute.
+    of one person. A test on two other people compares learning alone, learning together, and
+    training on all data in one place. This takes under a minute.
 
     thermostats: ten processes learn to predict the setpoint of a thermostat one hour ahead. Each
     one has two weeks of a simulated home, as recorded by Home Assistant. They are tested with the
     two weeks after.
 
-    Each prints the address of its page. Without options in a terminal, it stays for ten minutes.
+    Each demo prints the address of its web page. If you run it in a terminal without options, the
+    page stays available for ten minutes.
 
-    Without NAME, rooms are shown, or wearables if there are options. In a clone, the first run
-    also compiles the numerical code, which takes 10 to 15 seconds.
+    The default demo is rooms, or wearables if you give options. In a clone of the repository, the
+    first run also compiles the numerical code, which takes 10 to 15 seconds.
     """
     from rich.console import Console
 

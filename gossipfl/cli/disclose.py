@@ -17,7 +17,7 @@ from gossipfl.errors import ConfigError
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @state_option()
 def command(what: tuple[str, ...], take_back: bool, yes: bool, state: Path) -> None:
-    """Release alarms or a label, which secure aggregation and differential privacy hide.
+    """Share alarms or a label that secure aggregation or differential privacy would hide.
 
     Viewers such as `gossipfl watch` then see the state of this device's alarms, or the other
     devices recognise the fault of that label. Without arguments, the command lists what you can

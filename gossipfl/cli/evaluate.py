@@ -39,7 +39,7 @@ LEAD_MIN: Final = 0.2
 def command(
     file: Path, chosen: ModelForm, events: str | None, as_json: bool, given: FileFormat
 ) -> None:
-    """Evaluate a model on FILE, which contains the target.
+    """Evaluate a model on FILE, which must contain the target column.
 
     FILE can be a folder of daily files, and "-" is CSV on standard input. Without --model, it is
     read with the node's saved names, labels and units.

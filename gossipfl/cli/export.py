@@ -36,7 +36,7 @@ def command(
     name: str | None,
     own: bool,
 ) -> None:
-    """Write a model to the file OUTPUT, for programs without gossipfl.
+    """Write a model to the file OUTPUT, for programs that do not use gossipfl.
 
     c: a header with the parameters and a function that runs the model, for C99 and C++.
 

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 def command(
     file: Path, output: Path, like: Path | Any | None, classes: str | None, spec: ReadingSpec
 ) -> None:
-    """Read the trained model FILE of another program, and write it to OUTPUT.
+    """Convert FILE, a model that another program has trained, and write it to OUTPUT.
 
     FILE ends with .onnx, .tflite or .npz. It can come from PyTorch, Keras, scikit-learn or
     `gossipfl export`. A cluster can start with OUTPUT, and `predict` and `export` take it.

@@ -45,7 +45,7 @@ _INDENT: Final = " " * 10
 )
 @AS_JSON
 def command(state: Path, days: int, follow: bool, fleet: bool, as_json: bool) -> None:
-    """Tell what has happened on this device, the newest last.
+    """List the events on this device, oldest first.
 
     Repeated events of a day are one note, at the time of the last one. An exclamation mark shows a
     problem that has not ended. The command reads only the event log, so it works while the node

@@ -24,7 +24,7 @@ from gossipfl.runtime.state.settings_file import find_settings_file
 USUAL = Path("~/.gossipfl")
 
 
-@click.command(short_help="Leave the cluster, and on request erase keys and rows.")
+@click.command(short_help="Leave the cluster, and optionally erase this device's keys and rows.")
 @state_option("State directory of the node, seed or viewer. With --erase, also of a gateway.")
 @click.option(
     "--erase",

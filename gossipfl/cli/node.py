@@ -17,7 +17,7 @@ SECTIONS: Final = {
         *("join", "data", "target", "machine", "alarm", "page", "save", "config", "state"),
         *("privacy", "secure_aggregation", "peer", "preset"),
     ),
-    "A new cluster; `gossipfl cluster define` has more": ("anomalies", "ahead", "hidden"),
+    "A new cluster (more in `gossipfl cluster define`)": ("anomalies", "ahead", "hidden"),
     "Rounds and log": ("interval_s", "train_when", "events"),
     **FORMAT_SECTION,
     "Readings and evaluation": (
@@ -75,8 +75,9 @@ ABSENT: Final = {
 @click.option(
     "--save",
     is_flag=True,
-    help="Keep these flags in the state directory, secrets in a private file. Later starts "
-    "and the service then need none. A running node takes --columns, --labels and --unit at once.",
+    help="Save these flags, so that later starts and the service need none. They are stored in "
+    "the state directory, with secrets in a private file. A running node applies --columns, "
+    "--labels and --unit at once.",
 )
 @config_options(*KEYS)
 def command(config: Path | None, join: Path | None, events: str, save: bool, **flags: Any) -> None:

@@ -61,8 +61,8 @@ SECTIONS: Final = {
 @click.option(
     "--sure",
     type=click.FloatRange(1, 100, min_open=True),
-    help="Confidence threshold: percentage below which a class is unknown, which is an empty cell, "
-    "or null in JSON.  [default: the most probable class always counts]",
+    help="Confidence threshold, in percent. A less certain class is written as an empty cell, or "
+    "as null in JSON.  [default: the most probable class always counts]",
 )
 @click.option(
     "--range",
@@ -70,9 +70,11 @@ SECTIONS: Final = {
     type=click.FloatRange(50, 99),
     default=90.0,
     show_default=True,
-    help="Percentage of the true values that each prediction interval should hold.",
+    help="Percentage of the true values that each prediction interval should contain.",
 )
-@click.option("--explain", is_flag=True, help="Add what each input has contributed to each answer.")
+@click.option(
+    "--explain", is_flag=True, help="Also write how much each input contributed to each prediction."
+)
 @click.option(
     "--whole", is_flag=True, help="Write one line for each recording: the mean of its windows."
 )
@@ -97,31 +99,34 @@ def command(
 ) -> None:
     """Predict the target for each row of FILE; "-" is standard input.
 
-    The model is that of the node on this device, running or not, unless you give --model. FILE can
-    have any format that `gossipfl data show` reads, or be a folder of daily files. Columns are
-    found by name, with the node's saved names and units. The target column may be missing.
+    Without --model, the command uses the model of this device's node, which need not be running.
+    FILE can have any format that `gossipfl data show` reads, or be a folder of daily files. Columns
+    are matched by name, and the node's saved --columns and --unit apply. FILE does not need the
+    target column.
 
-    Each row gets one line, in the order of FILE. If the model reads windows, each row at which a
-    complete window ends gets one. In a recording such as a .wav, or a folder of them, each window
-    gets a line with its file and its start. FILE can be several recordings.
+    The output has one line for each row, in the order of FILE. If the model reads windows of rows,
+    it has one line for each complete window. FILE can also be recordings such as .wav files, or a
+    folder of them. Each line then names the file and the start of its window.
 
-    A note counts the rows with an out-of-range input: a reading that is far from all training data.
-    With --json, "unusual" names the column for each, "missing" names the readings that were
-    estimated, and values have "intervals". In CSV, --range adds their columns.
+    A note says how many rows have a reading that is far from all training data. With --json,
+    "unusual" names the column of that reading, "missing" names the readings that were estimated,
+    and "intervals" holds the prediction intervals. To get the intervals in CSV, add --range.
 
-    Anomaly detection (--anomalies) gives each row an anomaly score, "level", which is 1 at the
-    threshold of the device, and names the column that contributes most.
+    Anomaly detection (--anomalies) gives each row an anomaly score, "level", and names the column
+    that contributes most. A score of 1 is the device's threshold.
 
     Forecasting (--ahead) predicts the hours after the newest reading of FILE, with a prediction
     interval for each.
 
-    A pipe follows the node's model while that learns. With --json, an answer repeats the "id" of
-    its row, and lines can be requests such as {"id": 7, "readings": {"flow": 8.2}}.
+    When it reads from a pipe, the command reloads the node's model as it learns. With --json, input
+    lines can be requests such as {"id": 7, "readings": {"flow": 8.2}}, and each answer repeats the
+    "id".
 
-    FILE can also be addresses of sensors. Each new row is then predicted when it ends.
+    FILE can also be the addresses of live sensors. The command then predicts each new row as soon
+    as it is complete.
 
-    A model of sound or vibration answers each window of a stream: WAV, raw samples, or a line of
-    numbers for each row.
+    A model for sound or vibration predicts each window of a stream. The stream can be WAV, raw
+    samples, or text with one line of numbers per row.
 
     \b
     gossipfl predict new.csv --output predictions.csv

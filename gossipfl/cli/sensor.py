@@ -23,7 +23,7 @@ def command(
     machine: str | None,
     state: Path,
 ) -> None:
-    """Continue a column with a sensor that has replaced it, or that has a new name.
+    """Connect a replacement sensor, or a renamed one, to its existing column.
 
     The column keeps its name, history, model and limits. Without arguments, the command lists the
     node's questions and your earlier answers.

@@ -67,12 +67,12 @@ _GROUP_STATES: Final = {
 @state_option()
 @AS_JSON
 def command(state: Path, as_json: bool) -> None:
-    """Show the state, quality and neighbours of the node here.
+    """Show the state, model quality and neighbours of this device's node.
 
-    A terminal gets one screen. `gossipfl status | more` also has each sensor, each neighbour and
-    the model's details.
+    In a terminal, the command prints a summary that fits one screen. To see every sensor, every
+    neighbour and the model's details, run `gossipfl status | more`.
 
-    On a computer without a node, the command shows the seed, or the devices of the gateway.
+    On a computer without a node, it shows the seed or the gateway that runs there.
     """
 
     found = find_state(state)

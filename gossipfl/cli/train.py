@@ -48,11 +48,12 @@ def command(
     """Train one model on all rows of FILE, without a cluster.
 
     FILE is a table, such as a .csv, .xlsx or .parquet, several of them, or a folder. It can
-    also be a folder of recordings or pictures, such as healthy/*.wav and worn/*.wav. "watch" stands
-    for exercises of ten people with a smartwatch, which gossipfl contains.
+    also be a folder of recordings or pictures, such as healthy/*.wav and worn/*.wav. The name
+    "watch" selects a built-in data set: smartwatch readings of ten people who exercise.
 
-    The result is a baseline for a cluster: model, optimizer and preparation of the data are the
-    same. With --quantise int8, a second model is trained without it, to show the loss of accuracy.
+    The command uses the same model, optimizer and data preparation as a cluster, so its result is a
+    baseline for one. With --quantise int8, it also trains an unquantised model, to show how much
+    accuracy is lost.
 
     \b
     gossipfl train readings.csv --target activity --test held-back.csv --output all.model

@@ -52,13 +52,15 @@ class Watched:
 @click.command()
 @CONFIG
 @CLUSTER
-@click.option("--text", is_flag=True, help="Print the list once, and end.")
+@click.option(
+    "--text", is_flag=True, help="Print the list once and exit, instead of serving the page."
+)
 @AS_JSON
 @JOIN
 @path_option(
     "--state",
-    help="Directory for the viewer's key and log. Default: ~/.gossipfl/watch, or a directory in it "
-    "with the name of the cluster if its signing key is on this computer.",
+    help="Directory for the viewer's key and log. Default: ~/.gossipfl/watch. If the cluster's "
+    "signing key is on this computer, it is a subdirectory named after the cluster.",
 )
 @click.option(
     "--page",
@@ -73,8 +75,9 @@ def command(
 ) -> None:
     """Show all machines of a cluster: which have an alarm, which are silent, and what to do.
 
-    The list is a web page on this computer, until Ctrl-C. With secure aggregation or differential
-    privacy, it has only the alarms of devices on which `gossipfl disclose alarms` was run.
+    The command serves the list as a web page on this computer, until you press Ctrl-C. With secure
+    aggregation or differential privacy, a device's alarms appear only after you have run `gossipfl
+    disclose alarms` on it.
 
     This computer joins the cluster as a viewer. It does not train, and no device opens a port for
     it. If the cluster's signing key is on this computer, nothing else is needed. Otherwise the

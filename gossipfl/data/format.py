@@ -40,9 +40,9 @@ class FormatFields:
 
     columns: Pairs = setting(
         (),
-        "Column with another name in your files, such as warmth=temp for the cluster's column "
-        "warmth and your column temp; repeatable. NAME=NAME lets all members read the texts of a "
-        "column.",
+        "Name that a column of the cluster has in your files; repeatable. With warmth=temp, your "
+        "column temp is the cluster's column warmth. Give the same name twice to let all members "
+        "read the text values of that column.",
     )
     labels: Pairs = setting(
         (),
@@ -51,37 +51,39 @@ class FormatFields:
     )
     unit: Pairs = setting(
         (),
-        "Unit to convert a column to, such as power=kW. Numbers without a unit are taken for it, "
-        "or for the first of two, such as power=W:kW. A number is a factor, such as "
-        "power=0.001; repeatable.",
+        "Unit to convert a column to, such as power=kW; repeatable. Numbers without a unit are "
+        "assumed to be in that unit already. If they are in another, name both, as in power=W:kW. "
+        "You can also give a factor, as in power=0.001.",
     )
     missing: Pairs = setting(
         (),
-        "Number that stands for missing readings of a column, such as temp=-50, or temp= if all of "
-        "its numbers are readings; repeatable, also for one column.",
+        "Number that marks a missing reading in a column, such as temp=-50; repeatable, also for "
+        "the same column. With temp= and no number, every number counts as a real reading.",
     )
     separator: str | None = setting(
         None, "Separator between the cells of a file: , ; | tab or blank."
     )
     decimal: Literal[".", ","] | None = setting(None, "Decimal mark in numbers.")
     encoding: str | None = setting(None, "Encoding of text files, such as cp1250.")
-    header: int | None = setting(None, "Number of the line that names the columns, from 1.")
-    sheet: str | None = setting(None, "Sheet of a workbook.")
+    header: int | None = setting(
+        None, "Number of the line with the column names. The first line is 1."
+    )
+    sheet: str | None = setting(None, "Sheet to read from a workbook.")
     day_first: bool | None = setting(None, "Read 3/4/2025 as 3 April.")
     time_zone: str | None = setting(
         None, "Time zone of the times in files, such as Europe/Berlin. Default: the system's."
     )
     rate: float | None = setting(
         None,
-        "Rows a second of a fast signal, such as vibration, in tables, arrays and streams.  "
-        "[default: from their times]",
+        "Sampling rate of a fast signal such as vibration, in rows per second. It applies to "
+        "tables, arrays and streams.  [default: from their times]",
         POSITIVE,
         metavar="HZ",
     )
     where: Pairs = setting(
         (),
-        "Rows to read, such as register=import; repeatable. A row needs one of the texts of each "
-        "named column.",
+        "Filter for the rows to read, such as register=import; repeatable. A row must match one "
+        "of the given values in each named column.",
     )
 
 

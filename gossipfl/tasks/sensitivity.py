@@ -30,15 +30,15 @@ class Sensitivity:
 
     false_events: float | None = setting(
         None,
-        "Acceptable number of false events a week, for each machine with anomaly detection. A "
-        f"higher number finds smaller faults.  [default: {FALSE_EVENTS}]",
+        "Acceptable number of falsely reported anomalies per week and machine. "
+        f"A higher number finds smaller faults.  [default: {FALSE_EVENTS}]",
         Within(0.01, 100),
     )
     role: Pairs = setting(
         (),
-        "Role of a column in anomaly detection, such as load=cause or outdoor=symptom; repeatable. "
-        "A cause explains other columns and is not blamed.  [default: weather, set points, "
-        "demand, directions and counters are causes]",
+        "Role of a column in anomaly detection, such as load=cause or outdoor=symptom; "
+        "repeatable. A cause helps to explain other columns, and is not reported as the source of "
+        "an anomaly.  [default: weather, set points, demand, directions and counters are causes]",
         _check_roles,
         metavar="COLUMN=ROLE",
     )

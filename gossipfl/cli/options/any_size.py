@@ -5,6 +5,6 @@ import click
 ANY_SIZE = click.option(
     "--any-size",
     is_flag=True,
-    help="Accept a model that is too large for an ESP32: for boards with more memory, and boards "
-    "that only send their samples.",
+    help="Accept a model that is too large for an ESP32. Use it for boards that have more memory, "
+    "or that only send their samples.",
 )

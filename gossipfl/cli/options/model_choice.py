@@ -31,8 +31,8 @@ class ModelChoice:
     )
     machine: str | None = setting(
         None,
-        "Machine whose thresholds and intervals to use, if the node has several. With addresses, "
-        "also its name in the names of sensors.",
+        "Machine whose thresholds and intervals to use, if the node has several. With live "
+        "sensors, it also selects the sensors whose names contain it.",
     )
     best: bool = switch(
         "Use the shared model with the best result on the node's validation rows, not the newest."
@@ -81,8 +81,8 @@ class ModelForm(ModelChoice):
     """The same, and the form in which it is used."""
 
     shared: bool = switch(
-        "Use the cluster's shared model, and not the node's own. It is smaller, and better for the "
-        "readings of other devices."
+        "Use the shared model instead of the device's own model. It is better for readings from "
+        "other devices."
     )
     int8: bool = switch(
         "Run the model in 8-bit integers. It must have been trained with --quantise int8."

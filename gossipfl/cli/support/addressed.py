@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from gossipfl.sources.on_demand import Listening
 
 _KEY: Final = "gossipfl.listening"
-HEADING: Final = "Addresses instead of a file, such as mqtt://HOST"
+HEADING: Final = "Live sensors instead of a file, such as mqtt://HOST"
 
 
 def _keep(context: click.Context, option: click.Parameter, value: object) -> None:
@@ -56,7 +56,8 @@ OPTIONS: Final = (
         "history_days",
         metavar="DAYS",
         type=click.FloatRange(0, 3660),
-        help="Days of Home Assistant's history. Without --for, only they are read.  [default: 10]",
+        help="Days of history to read from Home Assistant. Without --for, the command reads only "
+        "this history.  [default: 10]",
     ),
 )
 

@@ -52,13 +52,15 @@ def _join_or_variable(context: click.Context, _: click.Parameter, join: Path | N
 
 
 CONFIG = path_option(
-    "--config", help="TOML file with settings. Its keys are the names of these flags, with _ for -."
+    "--config",
+    help="TOML file with settings. Its keys are the names of these flags, with underscores "
+    "instead of hyphens.",
 )
 JOIN = path_option(
     "--join",
-    help="Invitation or join file from the operator, or a file with an invitation. A node also "
-    f"reads {INVITATION_VARIABLE}. Needed only at the first start, and to move the device to "
-    "another cluster.",
+    help="Invitation from `gossipfl cluster invite`, a file that contains one, or a join file. "
+    f"A node also reads the environment variable {INVITATION_VARIABLE}. You need it only at the "
+    "first start, or to move the device to another cluster.",
     callback=_join_or_variable,
 )
 EVENTS = click.option(
@@ -66,8 +68,8 @@ EVENTS = click.option(
     type=click.Choice(["text", "json", "none"]),
     default="text",
     show_default=True,
-    help="Format of the events: text on stderr, JSON lines on stdout, or none. A terminal gets "
-    "only what has changed.",
+    help="Format of the log: text on stderr, JSON lines on stdout, or none. A terminal shows only "
+    "changes.",
 )
 
 
