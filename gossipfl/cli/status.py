@@ -208,7 +208,7 @@ def _partners(status: NodeStatus) -> Lines:
     if not status.job.group:
         text += f"; {status.job.exchanges:,} exchanges"
     if limited := [neighbour.name for neighbour in status.neighbours if neighbour.granted < 1]:
-        text += f"; applies only a part of the changes from {join_names(limited)}"
+        text += f"; this node applies only part of the updates from {join_names(limited)}"
     return [("neighbours", text)]
 
 
@@ -256,13 +256,11 @@ def _no_room(status: NodeStatus) -> Lines:
     lines = []
     for dropped in status.no_room:
         task = f"{dropped.task}: " if len(status.tasks) > 1 else ""
-        loss = f"{dropped.adding or 'none'} of them known to add something"
-        lines.append(
-            (
-                "no room",
-                f"{task}for the {dropped.kind} of {dropped.devices} or more devices, {loss}",
-            )
+        text = (
+            f"{task}dropped the {dropped.kind} of {dropped.devices} or more devices, "
+            f"{dropped.adding or 'none'} of them known to differ from the kept ones"
         )
+        lines.append(("no room", text))
     return lines
 
 
@@ -300,14 +298,13 @@ def _details(status: NodeStatus) -> Lines:
 def _export(job: JobStatus) -> Lines:
     """What `gossipfl export` writes, if that is more than the shared model."""
     if job.own_model_bytes and job.learns_alone:
-        return [
-            ("export", f"to NAME.local.h would write that model, {job.own_model_bytes:,} bytes")
-        ]
+        text = f"`gossipfl export NAME.local.h` writes this model ({job.own_model_bytes:,} bytes)"
+        return [("export", text)]
     if job.own_model_bytes:
-        text = f"would write the model as fine-tuned on this device, {job.own_model_bytes:,} bytes"
-        return [("export", f"{text}; with --shared, the cluster's")]
+        text = f"`gossipfl export` writes the device's own model ({job.own_model_bytes:,} bytes)"
+        return [("export", f"{text}, or with --shared the shared model")]
     if job.has_tables and job.rounds:
-        return [("export", "the model with this machine's tables; `gossipfl export` has its size")]
+        return [("export", "`gossipfl export` includes this machine's tables, and prints the size")]
     return []
 
 
@@ -321,16 +318,17 @@ def _learning(status: NodeStatus, watched: MachinesStatus) -> Lines:
             lines.append(("quality", describe_quality(status.job, status.errors)))
         return lines
     if status.job.is_held:
-        return [("training", "pauses while its problem lasts")]
+        return [("training", "paused until the problem above is solved")]
     if status.job.state == "waiting" or (status.job.group and status.job.readings == 0):
         return [("readings", "none yet; training begins when there are enough for an example")]
     is_unlabelled = status.job.state == "following" and status.job.readings is not None
     if is_unlabelled and not (status.job.group and status.samples):
-        text = "none of its rows has one; once some have, this device also trains on them"
-        text = "none of its rows has one" if status.job.group else text
-        gain = "all that it knows is from the cluster: without labels, it could not learn alone"
+        text = "no row on this device has a label"
+        if not status.job.group:
+            text += "; it will also train as soon as some rows have one"
+        gain = "it has learnt everything from the cluster, because it has no labels to learn from"
         has_learnt = status.job.exchanges and not status.job.untaught
-        caution = "nothing here checks its answers, which are those of an average machine"
+        caution = "accuracy is unknown, because this device has no labels; it uses the shared model"
         gains = [("gain", gain), ("quality", caution)] if has_learnt else []
         return [("labels", text), *gains, ("readings", _readings(status))]
     for task, first in shown_predictions(watched)[:1]:
@@ -413,7 +411,7 @@ def describe_privacy(status: NodeStatus) -> Lines:
         return []
     text = f"{spent.steps} of {spent.planned_steps} training steps with noise; {spent.spending()}"
     if spent.waits:
-        text += "; training waits for a day of rows that still have a budget"
+        text += "; training waits until it has a day of rows with privacy budget left"
     elif _has_ended(status) and not spent.batches:
         text += "; training has ended, exchanges continue"
     lines = [("privacy", text)]
@@ -448,7 +446,7 @@ def describe_course(status: NodeStatus) -> Lines:
         case "refused":
             text = f"{number} refused: {course.problem}"
         case _:
-            text = f"{number}, {course.members} devices; "
+            text = f"{number}, with {course.members} devices; "
             text += describe_conspiracy(course.members or 0, course.betrayed_epsilon or 0)
     if revoked and course.state in ("running", "paused"):
         text += (
@@ -468,7 +466,7 @@ def _has_ended(status: NodeStatus) -> bool:
 
 def _state(status: NodeStatus) -> str:
     if status.job.state == "starting":
-        return "starting: it reads its recording and loads its model. Limits are watched already"
+        return "starting: loading its recorded rows and its model. Alarms on limits already work"
     if status.job.state == "recording":
         doing = "waiting for a model" if "seed" in status.roles else "recording"
         if status.job.learns_alone:
@@ -524,7 +522,7 @@ def _hindrances(status: NodeStatus, watched: MachinesStatus) -> Iterator[tuple[s
         yield "training", status.job.trouble
     elif status.slowed:
         rate = f"{status.learning_rate:.2g}"
-        yield "training", f"at learning rate {rate}, below the cluster's: it had diverged"
+        yield "training", f"it diverged, so this node has lowered its learning rate to {rate}"
 
 
 def _budget(status: NodeStatus) -> Lines:
@@ -576,10 +574,10 @@ def describe_quality(job: JobStatus, errors: Mapping[str, float]) -> str:
     rows = count_validation_rows(job.validation_rows, job.basis)
     counts = {
         "left out": job.rows_left_out,
-        "with an outlying target that is clipped": job.rows_limited,
+        "with an implausible target, whose influence is limited": job.rows_limited,
     }
     if faulty := [f"{count:,} {fate}" for fate, count in counts.items() if count]:
-        rows += f" (faulty rows of the log: {', '.join(faulty)})"
+        rows += f" (faulty rows in the data: {', '.join(faulty)})"
     useless = ", no better than a fixed answer" * job.is_useless
     if job.accuracy is not None:
         return f"accuracy {100 * job.accuracy:.1f} % on {rows}{useless}"

@@ -264,8 +264,8 @@ class BatchStatus:
             text += f"; further rows from before {self.first_day} teach only this device"
         if self.earlier_rows:
             text += (
-                f"; {self.earlier_rows:,} have no budget, because a former device or start can "
-                "have spent it: see --unused-rows"
+                f"; {self.earlier_rows:,} have no budget, because a replaced device or an earlier "
+                "run may have spent it: see --unused-rows"
             )
         if self.blank_rows:
             text += (
@@ -273,11 +273,11 @@ class BatchStatus:
                 "budget, or have no usable label"
             )
         if self.repeated_lessons:
-            text += f"; {self.repeated_lessons:,} lessons can repeat others, and have no budget"
+            text += f"; {self.repeated_lessons:,} lessons have no budget, as they may be duplicates"
         if self.skipped_rows:
             text += (
-                f"; {self.skipped_rows:,} were skipped, because they could be changed old rows: "
-                "give the log dates, or only append to it"
+                f"; {self.skipped_rows:,} were skipped, because they may be old rows that were "
+                "edited: add dates to the log, or only append to it"
             )
         return text
 

@@ -22,7 +22,7 @@ COURSE = {
         ({"number": 0, "state": "none", "members": None}, "the operator starts it with"),
         ({"state": "other", "members": None}, "2 began without this device"),
         ({"state": "refused", "problem": "too little noise"}, "2 refused: too little noise"),
-        ({}, "2, 16 devices; epsilon holds even if one device helps an attacker; if all 15"),
+        ({}, "2, with 16 devices; epsilon holds even if one device helps an attacker; if all 15"),
         ({"revoked": 2}, "2 of 15 devices with which this one shares noise are revoked"),
         ({"state": "paused", "revoked": 6}, "until a new run begins: training is paused"),
     ],

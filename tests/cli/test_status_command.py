@@ -98,7 +98,7 @@ def test_the_first_line_has_the_name_of_the_device(predictions, text):
 def test_an_unusual_reading_has_a_line_of_its_own():
     answer = {"name": "pump3", "predictions": [{**CLASS, "unusual": "flow"}]}
     _, (heading, text) = first_lines(answer)
-    assert (heading, text) == ("unusual", "flow: the model has learnt from no such reading")
+    assert (heading, text) == ("unusual", "flow: this reading is far from all training data")
 
 
 def test_the_owner_learns_that_the_weather_of_the_next_hours_is_missing():
@@ -141,7 +141,7 @@ def test_a_lasting_change_has_a_line_beside_a_normal_machine():
     change = {"column": "flow", "way": "higher", "since_s": TODAY_S, "of_a_later_release": 1}
     lines = first_lines({"name": "pump3", "predictions": [CONDITION | {"changes": [change]}]})
     assert lines[0] == ("pump3", "normal")
-    assert lines[1][1].startswith("flow has been higher since 00:12\nno alarm; accept it")
+    assert lines[1][1].startswith("flow has been higher since 00:12\nthis is not an alarm; accept")
 
 
 def test_normal_is_qualified_for_a_young_machine_and_during_an_alarm():

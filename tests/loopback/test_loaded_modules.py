@@ -32,7 +32,7 @@ def first(tmp_path_factory):
     write_rows(computer.home / "rows.csv", "power", 0)
     with computer.serving("node", "--data", "rows.csv", "--target", "power") as wait_for:
         wait_for("training.started")
-        until(lambda: "fine-tuned on this device" in computer.run("status"))
+        until(lambda: "the device's own model" in computer.run("status"))
         yield computer
 
 

@@ -12,7 +12,7 @@ from gossipfl.fleet.view import AddressView, SensorView
 # `--json` has more.
 SENSORS_MAX: Final = 30
 BRIEF_SENSORS: Final = 2
-_NOTHING: Final = "nothing, until exactly one sensor or class fits"
+_NOTHING: Final = "nothing yet, because the rule must match exactly one sensor or class"
 
 
 def live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
@@ -22,7 +22,7 @@ def live_lines(watched: MachinesStatus) -> list[tuple[str, str]]:
     lines = [_sensor(each) for each in live.sensors[:SENSORS_MAX]]
     count, names = missing_sensors(live)
     if len(live.sensors) > SENSORS_MAX:
-        lines.append("and more: add --json")
+        lines.append("add --json to see the other sensors")
     return [
         *(("source", _source(each.view, watched)) for each in live.sources),
         *([("missing", f"{count}: {first_names(names, 5)}")] if names else []),
@@ -73,10 +73,10 @@ def _sensor(sensor: SensorView) -> str:
 
 def _recording(recording: RecordingStatus) -> str:
     rows = recording.rows
-    step = f"a row each {recording.row_s:g} s"
+    step = f"one row every {recording.row_s:g} s"
     if recording.model_row_s not in (None, recording.row_s):
-        step += f" (the model has one each {recording.model_row_s:g} s)"
+        step += f" (the model expects one every {recording.model_row_s:g} s)"
     if not rows or recording.first_s is None:
-        return f"no rows yet; {step} in {recording.folder}"
+        return f"no rows yet; {step}, stored in {recording.folder}"
     since = describe_moment(recording.first_s)
-    return f"{count_of(rows, 'row')} since {since}; {step} in {recording.folder}"
+    return f"{count_of(rows, 'row')} since {since}; {step}, stored in {recording.folder}"

@@ -25,7 +25,9 @@ PREDICTIONS_MAX: Final = 10
 RECENT_S: Final = 86_400
 # Labels of lines that machines often share. They are shown once.
 _COMMON: Final = ("source", "waits")
-_CHANGE_ADVICE: Final = "no alarm; accept it or name it on the page, or with `gossipfl label`"
+_CHANGE_ADVICE: Final = (
+    "this is not an alarm; accept or name it on the page or with `gossipfl label`"
+)
 
 
 def split_machines(
@@ -87,16 +89,16 @@ def prediction_lines(name: str, watched: MachinesStatus) -> Lines:
             text = f"{NORMAL} in the newest row, but an alarm is on"
         texts.append(f"{heading}: {text}" if heading else text)
     if watched.silences:
-        texts = [f"unknown; last: {text}" for text in texts]
+        texts = [f"unknown; last prediction: {text}" for text in texts]
     elif watched.live and (missing := missing_sensors(watched.live))[1]:
-        texts = [f"{missing[0]} missing; otherwise: {text}" for text in texts]
+        texts = [f"{missing[0]} missing; based on the rest: {text}" for text in texts]
     rows = [(name, "\n".join(map(clean_text, texts)))] if texts else []
     if unusual := next((each.unusual for _, each in found if each.unusual), ""):
         rows.append(
-            ("unusual", f"{clean_text(unusual)}: the model has learnt from no such reading")
+            ("unusual", f"{clean_text(unusual)}: this reading is far from all training data")
         )
     if gaps := dict.fromkeys(name for _, each in found for name in each.missing):
-        rows.append(("estimated", f"{clean_text(', '.join(gaps))}: the newest row has no reading"))
+        rows.append(("estimated", f"{clean_text(', '.join(gaps))}: missing in the newest row"))
     changes = [
         clean_text(f"{describe_change(x.column, x.way)} since {describe_moment(x.since_s)}")
         for _, each in found
@@ -131,10 +133,10 @@ def alarm_lines(watched: MachinesStatus) -> Lines:
                 subjects = " and ".join(f"the {kind}" for kind in kinds)
                 rows.append(("rule", f"“{clean_text(rule)}” watches {subjects}"))
     early = (rule for each in watched.machines for rule in each.early_alarms)
-    note = f"it cannot begin before round {USEFUL_ROUNDS}"
+    note = f"it cannot begin until the model has trained for {USEFUL_ROUNDS} rounds"
     rows += [("waits", f"the alarm “{clean_text(rule)}”: {note}") for rule in early]
     waiting = (rule for each in watched.machines for rule in each.untaught_alarms)
-    note = "no class, column or taught word has this name so far"
+    note = "no class, column or named fault matches it yet"
     return rows + [("waits", f"the alarm “{clean_text(rule)}”: {note}") for rule in waiting]
 
 

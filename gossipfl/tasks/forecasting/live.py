@@ -102,20 +102,22 @@ class Live(LiveTask):
     def status_lines(prediction: Prediction, rows: str) -> list[tuple[str, str]]:
         """How good the forecasts of the last weeks were, and what they lack."""
         ahead = prediction.ahead
-        quality = "not known until the hours of the first forecast are over"
+        quality = "unknown until the first forecast can be compared with readings"
         assert ahead is not None
         if ahead.beside_usual is not None and ahead.held is not None:
             better = "" if ahead.beside_usual < 1 else ", so the model does not help"
             quality = (
-                f"forecasts have {ahead.beside_usual:.2f} of the error of the usual day{better}; "
-                f"the {ahead.level:g} % range held {ahead.held:.0%}"
+                f"the forecast error is {100 * ahead.beside_usual:.0f} % of the error of the "
+                f"seasonal baseline{better}; the {ahead.level:g} % prediction interval contained "
+                f"{100 * ahead.held:.0f} % of the readings"
             )
         lines = [("quality", quality), ("examples", rows)]
         if ahead.unknown:
             steps = f"{ahead.unknown} of the next {len(ahead.values)} steps"
-            text = f"what is known in advance, for {steps}: write it into the file"
+            text = f"future values of the --known columns for {steps}: add them to the file"
             lines.append(("missing", text))
         if not prediction.unit:
-            text = "none, which kWh, Predbat, EMHASS and HAEO need: create the cluster with --unit"
-            lines.append(("unit", f"{text} {quote(f'{prediction.target}=W')}"))
+            text = "none, but energy in kWh, Predbat, EMHASS and HAEO need one"
+            option = f"--unit {quote(f'{prediction.target}=W')}"
+            lines.append(("unit", f"{text}: create the cluster with {option}"))
         return lines

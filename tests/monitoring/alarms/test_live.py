@@ -406,7 +406,7 @@ async def test_status_says_at_once_which_sensors_are_missing(node, autojump_cloc
     found = [(task, SimpleNamespace(unusual="", missing=(), note="", changes=()))]
     monkeypatch.setattr(machine_status, "shown_predictions", lambda _: found)
     assert machine_status.prediction_lines("attic", status_of(answer).watched) == [
-        ("attic", "2 of 3 sensors missing; otherwise: normal")
+        ("attic", "2 of 3 sensors missing; based on the rest: normal")
     ]
 
 
