@@ -572,7 +572,7 @@ class IntegerModel(UsableModel):
         from gossipfl.learning.int8.conversion import to_int8
 
         initial = to_int8(self.manifest.model(), self.manifest.initial_model())
-        # Earlier releases gave the same weights slightly different multipliers.
+        # Stored models can have slightly different multipliers for the same weights.
         return all(
             np.array_equal(array, initial.arrays[name])
             for name, array in self.network.arrays.items()

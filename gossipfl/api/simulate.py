@@ -170,7 +170,7 @@ def prepare(
 
 
 def _partition_of_files(source: object, column: str | None, topology: object) -> str | None:
-    """A node for each value of the column. A folder keeps the default of earlier releases."""
+    """A node for each value of the column. A folder's rows are mixed, with a warning."""
     if column is not None and isinstance(topology, str):
         return "by-group"
     files = device_files(source) if isinstance(source, Path) and not has_examples(source) else {}

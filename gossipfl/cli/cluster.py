@@ -413,8 +413,8 @@ def show(name: str | None, cluster: str | None) -> None:
         raise ConfigError("name the cluster once: leave out --cluster")
     operator = open_cluster(name or cluster)
     manifest = operator.manifest
-    # Keys and ids are copied, so a narrow terminal breaks lines, not cells. Programs get the same
-    # lines as from version 0.1.0.
+    # Keys and ids are copied, so a narrow terminal breaks lines, not cells. Scripts parse this
+    # output, so a pipe gets unbroken lines.
     people = sys.stdout.isatty()
     console = make_console(soft_wrap=True, width=WIDTH if people else None)
     console.print(f"cluster {manifest.cluster}, id {operator.cluster_id.hex()}")

@@ -182,7 +182,7 @@ def define(
         former = task_list.tasks_of(operator)
         tasks = revised(former)
         if given["secure_aggregation"] and not operator.manifest.has_groups:
-            note_chips(operator, ())  # completes the entries of release 0.7
+            note_chips(operator, ())  # completes the entries that release 0.7 has stored
             check_group_size(operator)
         plan = plan_for(operator, offers, absent, tasks, like)
         print_columns(plan.proposal, offers)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 ROOMS = "rooms"
 PUMPS = "pumps"
 CAMERAS = "cameras"
-# The demonstration of earlier releases, which scripts start with options.
+# The default if options are given. Scripts rely on it.
 WITH_OPTIONS: Final = "wearables"
 FREE_PORT: Final = "127.0.0.1:0"
 SUBJECTS: Final = {

@@ -65,7 +65,7 @@ ABSENT: Final = {
     sections=SECTIONS,
     rest=REST,
     absent=ABSENT,
-    # Release 0.11 and earlier ones wrote --no-own-offsets into systemd units.
+    # Installed systemd units of release 0.11 and earlier can contain --no-own-offsets.
     context_settings={"token_normalize_func": lambda x: x.replace("own-offsets", "own-models")},
     short_help="Run a node, which trains on this device's readings.",
 )

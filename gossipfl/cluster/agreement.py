@@ -41,7 +41,7 @@ ID_BYTES: Final = 16
 SEED_MAX: Final = 2**32 - 1
 # Of an entry in a sparse payload: its position, and one or two bits.
 ENTRY_BYTES: Final = 1.1
-# Releases up to 0.9 name only an unknown key of the top level when they ask for an update.
+# A top-level key in the signed body of each agreement that protects days. It is part of its id.
 DAYS_MARK: Final = "privacy per day"
 _NAME: Final = re.compile(r"[0-9A-Za-z][0-9A-Za-z._-]{0,62}")
 
@@ -120,7 +120,7 @@ class Agreement(ABC):
     trust: "closed" if all members are trusted, or "open" if some can be hostile; see SECURITY.md.
     start: the trained model with which all nodes begin, or None if the random seed gives it.
     codec: a plug-in that replaces the sparse codec, or "". It is PACKAGE/NAME, or class:NAME for a
-        class without a package. Earlier releases name this field when they ask for an update.
+        class without a package. A node that does not know this field asks for an update.
     """
 
     cluster: str = field(validator=_check_name)

@@ -1,7 +1,7 @@
 """The certificates and lineages that every member stores for the holders of the signing key.
 
-Archives merge in any order to the same content. Revocations and definitions have files of their
-own, because earlier releases spread them too.
+Archives merge in any order to the same content. Revocations and definitions are stored and sent
+separately.
 """
 
 from collections.abc import Iterable, Iterator
@@ -23,8 +23,8 @@ from gossipfl.protocol.security.signed import open_signed
 # Beyond this number, the lowest serial numbers are dropped. The digests of all fit into one frame.
 CERTIFICATES_MAX: Final = 4096
 FILE_MAX: Final = 2 * 1024 * 1024
-# A certificate for this key tells all members to forget the summaries of its serial number. In
-# that form, release 0.7 passes the order on. It admits no device: it is revoked and has expired.
+# A certificate for this key tells all members to forget the summaries of its serial number. The
+# certificate admits no device: it is revoked and has expired.
 FORGET_KEY: Final = bytes(32)
 
 

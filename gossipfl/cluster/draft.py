@@ -47,9 +47,8 @@ class Draft(Agreement):
     Its vector is one placeholder that is never trained, stored or sent. So the services of a node
     need no second form.
 
-    draft: the encoded `options`. Earlier releases name this field when they ask for an update.
-    protected: whether they have a measure of `Protection`. Release 0.4 would ignore these options
-        and offer its ranges. This field makes it ask for an update.
+    draft: the encoded `options`.
+    protected: whether they have a measure of `Protection`. It is part of the signed bytes.
     """
 
     draft: bytes = field(validator=sized(1, OPTIONS_MAX))
@@ -142,7 +141,7 @@ class Step(IntEnum):
 
 @frozen(kw_only=True)
 class Header:
-    """How a definition was made. The defaults stand for releases up to 0.7, which sign none.
+    """How a definition was made. The defaults apply to a definition without a header.
 
     ordinal: the number that people see.  parent: the definition that it changes.
     grows: see `is_growing`. None unless the owner has chosen.
@@ -233,7 +232,7 @@ def sign_definition(
         )
     pairs = [*zip(names, (each.body for each in manifests), strict=True)]
     if header is not None:
-        # Releases 0.4 to 0.7 refuse any further field. Of two equal keys, they read the later one.
+        # In the signed format, the header comes first and repeats the key of the first task.
         pairs.insert(0, (names[0], msgpack.packb(asdict(header))))
     body = number.to_bytes(NUMBER_BYTES, "big") + msgpack.Packer().pack_map_pairs(pairs)
     if len(body) > BODY_MAX:

@@ -30,7 +30,7 @@ class ForeignManifest(Agreement):
     framework: name of the adapter. Each node's owner chooses the code to run.
     arrays: names, shapes, dtypes and initial values.
     corrected: whether control variates correct the drift between unequal nodes; see ForeignLearner.
-    has_frozen: whether an array is frozen. Earlier releases name it when they ask for an update.
+    has_frozen: whether an array is frozen. A node that does not know this field asks for an update.
     pieces: the hashes of a start that is too large for join files, see `pieces.py`.
     Raises ConfigError for a model that is empty or too large.
     """

@@ -1,7 +1,7 @@
 """The signed record of how a definition was made: its options, and the definitions before it.
 
 The earlier definitions show whether two holders of the key have signed without knowing of each
-other. The options serve release 0.7, and outlast a definition that has lost.
+other. The options are kept here too, because a definition can lack a header, or lose to another.
 """
 
 import hashlib
@@ -41,7 +41,7 @@ def check_edition(edition: Edition) -> None:
 
 @frozen
 class Lineage:
-    """earlier: the latest editions that the signer knew. Empty if an earlier release signed it.
+    """earlier: the latest editions that the signer knew. Empty if they were not recorded.
 
     choices: from `seal_choices`.
     """

@@ -441,8 +441,8 @@ _READER: Final = Reader(
 )
 WRITER.special[Layer] = describe
 WRITER.special[ColumnRule] = write_rule
-# The signed body omits later fields that have their defaults. So manifests of format 1 keep their
-# bytes, and older nodes can read all manifests without new features.
+# The signed body omits later fields that have their defaults. So a new field changes neither the
+# bytes nor the id of a manifest that does not use it.
 _FIRST_FIELDS: Final = {"columns", "target", "classes", "values", "windowing", "dimensions"}
 WRITER.optional[Schema] = attrs.fields_dict(Schema).keys() - _FIRST_FIELDS
 WRITER.optional[Manifest] = {

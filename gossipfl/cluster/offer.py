@@ -29,7 +29,7 @@ from gossipfl.protocol.security.signed import open_signed
 BYTES_MAX: Final = 48_000
 SHARES_MAX: Final = 32_000
 COLUMNS_MAX: Final = 256
-# More would leave too few bytes for the columns of each, and releases up to 0.5 refuse them.
+# More would leave too few bytes for the columns of each.
 MACHINES_MAX: Final = 32
 NAME_MAX: Final = 200
 NUMBER_MAX: Final = 1e12

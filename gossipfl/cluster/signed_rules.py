@@ -1,8 +1,8 @@
-"""Signs two flags of a manifest in a form that earlier releases accept.
+"""Encodes two flags of a manifest, for `--fill` and for a protection, in its signed bytes.
 
-Releases up to 0.8 refuse a manifest with an unknown key, and neither `--fill` nor a protection may
-shut them out. So a -0.0 stands for the flag: they compute with it as with 0, and sign it again.
-The key is needed only where that number is not 0, as with the offset of a large counter.
+A -0.0 in place of a 0 stands for the flag. The flag has a key of its own only where that number is
+not 0, as with the offset of a large counter. Stored manifests have this form, and their ids depend
+on it.
 """
 
 import math

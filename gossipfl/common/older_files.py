@@ -1,4 +1,4 @@
-"""Recognises the files of releases until 0.7, which kept no inventory.
+"""Recognises the files in a folder without an inventory, as releases up to 0.7 leave it.
 
 Both name and content must fit. Files of later releases need no entry here.
 """

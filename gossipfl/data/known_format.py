@@ -77,7 +77,7 @@ class KnownFormat:
     codes: pairs of a column and a number that stands for its missing readings.
     input_codes: those of a model's inputs and those of `--missing`, by the cluster's names.
     lesson_codes: the same for well-known codes in lessons. They can be real readings.
-    steps: are subtracted from the inputs of the model. Only releases up to 0.7 add any.
+    steps: are subtracted from the inputs of the model. Only files of releases up to 0.7 have any.
     sources: words in the paths of all recordings of the training, such as Accelerometer.
     texts: those of the device's own rows that the model has under opaque names.
     """

@@ -456,7 +456,7 @@ class Schema:
 
     @property
     def is_tabular(self) -> bool:
-        """Whether examples are single rows of a table, for which the defaults of 0.3.0 were tuned.
+        """Whether examples are single rows of a table, for which the defaults are tuned.
 
         No field says so. Such schemas get pieces by default and older ones have none, so the pieces
         tell. It decides on `Manifest.has_offsets` and `has_class_prior`, on the tuned

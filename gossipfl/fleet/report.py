@@ -1,8 +1,7 @@
 """A report: what a node says to viewers about its machines. It has no readings.
 
-Vitals are limited to 512 bytes and one model, because releases 0.1 to 0.3 read them. A report has
-the rest. It is always complete, so a lost message leaves no stale alarm. Later releases can append
-fields.
+Vitals are limited to 512 bytes and one model. A report has the rest. It is always complete, so a
+lost message leaves no stale alarm. Later releases can append fields.
 """
 
 from collections.abc import Iterator
@@ -21,7 +20,7 @@ from gossipfl.fleet.vitals import Vitals
 from gossipfl.protocol.wire.viewing import REPORT_MAX, TIME_MAX_S
 from gossipfl.tasks.teaching.labels import Fault, Label
 
-# Viewers up to release 0.5 read only this number of machines.
+# A report with more machines than this lists the normal ones last.
 READ_BY_ALL: Final = 64
 # Of words, of rules, of addresses, and of the alarms and tasks of one machine.
 LISTED_MAX: Final = 64
@@ -61,7 +60,7 @@ class MachineReport:
 class DeviceReport:
     """rules: the device's own alarms.  addresses: keys of those to which it sends its messages.
 
-    title: the name of its only machine, or "". Viewers of earlier releases refuse it as a `name`.
+    title: the name of its only machine, or "". It need not be valid as a `name`.
     releases_alarms: its owner shows alarms and silences, which the cluster's protection hides. The
         silences are in the vitals of each machine, also of the only one.
     withholds_alarms: this viewer gets none. It does not say whether the device has any rule.

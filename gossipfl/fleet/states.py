@@ -263,7 +263,7 @@ def judge(
     if text:
         condition = Condition.WAITING if vitals.group == "forming" else Condition.LEARNING
         return State(condition, advice=f"{text} {advice}".strip())
-    if vitals.activity is None:  # a node of version 0.1.0 reports nothing
+    if vitals.activity is None:  # its vitals are missing, or lack this field
         return State(Condition.SERVING if is_seed else Condition.LEARNING)
     if vitals.activity is Activity.RESTING and vitals.rests_until:
         return State(Condition.RESTING, advice=f"It rests until {vitals.rests_until}.")

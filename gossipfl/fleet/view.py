@@ -98,7 +98,7 @@ class Limit:
 
     value: in the unit of the column. None for a switch or a text.
     alarms: Unix times at which each began and ended. One that lasts ends with None.
-    records: of each of these alarms. Those that an earlier release has stored have None.
+    records: of each of these alarms. None if the alarm was stored without one.
     """
 
     rule: str

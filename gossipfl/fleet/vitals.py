@@ -46,8 +46,9 @@ _SINGLE_MAX: Final = 3e38
 # Verdict and kind of the errors, both errors, rows, classes. The unit follows.
 _GAIN: Final = struct.Struct("<BffHB")
 _UNIT_MAX: Final = 16
-# Earlier releases read a gain to its end, so its basis and range in per cent have their own place.
-# They ignore further bytes there. The first is the number of ranges of readings, unless that is 0.
+# A gain's field cannot grow, because readers take it to its end. So its basis and range in per cent
+# have their own place, where readers ignore further bytes. The first of these is the number of
+# ranges of readings, unless that is 0.
 _RANGE_PLACE: Final = 32
 _RANGE: Final = struct.Struct("<Bhh")
 _NO_RANGE: Final = -(2**15)
@@ -396,7 +397,7 @@ _FIELDS: Final = {
     "gain": _Field(31, _pack_gain, _unpack_gain),
     "faulty_rows": _in_bytes(_Field(33, _two_digits, int)),
 }
-# The time of a reading before _FIRST_S. Viewers up to release 0.7 skip it.
+# The time of a reading before _FIRST_S.
 _EARLY_READING: Final = _in_bytes(_Field(34, _whole(34, _MINUTE_S).code, _minute))
 # A change of these is sent at once.
 URGENT: Final = frozenset(

@@ -9,9 +9,9 @@ Few rows justify no certainty. So of n independent answers, each right one count
 share 1 / (n + 2), as in Platt scaling (Platt 1999). The mean claim leaves at least that doubt.
 Successive rows that are alike count less.
 
-Training and exchanges use the plain outputs. Files have the temperature in the last layer, so
-earlier releases and other programs read them as before. Files of private clusters leave it out,
-because it follows from the rows of one device.
+Training and exchanges use the plain outputs. Files have the temperature in the last layer, so a
+program that reads them needs no extra step. Files of private clusters leave it out, because it
+follows from the rows of one device.
 """
 
 from functools import cached_property, lru_cache

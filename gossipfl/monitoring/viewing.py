@@ -6,10 +6,8 @@
   minute. If a neighbour of a node gets no answer and asks other members to probe, it asks the
   viewers too. So they notice a failure as early as the node's neighbours. Only if no neighbour is
   left, the viewer waits for the next vitals.
-- Nodes of version 0.1.0 refuse unknown messages and roles. So a viewer's certificate has the role
-  *peer*, and it shows what it is by the first bytes of its instance id. It stays linked to an old
-  node only for the seconds in which that sends the records of other members, and probes it every 20
-  minutes.
+- A viewer shows what it is by the first bytes of its instance id, because its certificate can have
+  the role *peer*; see `Certificate.is_viewer`.
 """
 
 from collections.abc import Awaitable, Callable

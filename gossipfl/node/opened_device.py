@@ -545,7 +545,7 @@ class OpenedDevice:
         except OtherCluster:
             if self.definitions.draft or self.definitions.number or self.home.unadmitted.exists():
                 hand_over(self.home, owner)
-            elif self._may_move:  # version 0.2 replaced the admission only
+            elif self._may_move:  # a move by release 0.2 changes only the admission
                 move(self.home, read_bytes(self.home.admission, JOIN_FILE_MAX))
             else:
                 raise

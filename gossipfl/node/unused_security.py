@@ -1,6 +1,6 @@
 """Finds the settings for security that have no effect beside the other settings.
 
-Earlier releases accepted all of them, so they cause warnings and no errors.
+They cause warnings and no errors, so that a node with such saved settings still starts.
 """
 
 import os

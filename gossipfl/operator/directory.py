@@ -197,7 +197,7 @@ class Operator:
             if not sealed or self.open_choices(sealed) != choices:
                 sealed = seal_choices(self._authority, options)
             public.setdefault("grows", former.grows)
-            # Programs rely on a rising number, also after a Unix time that release 0.7 has signed.
+            # Programs rely on a rising number, also if the last one is a Unix time, as in 0.7.
             ordinal = newest.ordinal + 1 if newest else 1
             header = Header(ordinal=ordinal, parent=parent, choices=sealed, **public)
             signed = sign_definition(self._authority, parent[0] + step, *manifests, header=header)
@@ -481,7 +481,7 @@ class Operator:
     def _certify(
         self, name: str, key: bytes, roles: tuple[str, ...], serial: int, valid_days: int
     ) -> bytes:
-        """Nodes of earlier releases can be in clusters without a draft. They know no viewers."""
+        """In a cluster without a draft, a viewer gets a peer's certificate with a mark."""
         is_marked = roles == (VIEWER,) and self.draft is None
         roles = (PEER,) if is_marked else roles
         return self._authority.admit(
@@ -490,7 +490,7 @@ class Operator:
 
     def _admission(self, certificate: bytes) -> Admission:
         definition = self.definition
-        # Earlier releases can join a cluster with one task from a file, but read no definition.
+        # The join file omits a definition that only repeats its manifest.
         if definition and definition.bodies == (self.joined.body,) and not definition.header.grows:
             definition = None
         return Admission(

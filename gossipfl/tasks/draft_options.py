@@ -22,11 +22,11 @@ from gossipfl.tasks.spec import BALANCED, SELECTORS, TASK_OPTIONS, ClusterSpec, 
 Options = Mapping[str, Any]
 ANOMALIES: Final = "anomalies"
 # Whether a model gets columns that only some machines have. Drafts of releases up to 0.5 lack this
-# option, because their nodes cannot read such a model.
+# option.
 UNEQUAL: Final = "unequal_machines"
-# Whether a model gets a further column only by --use-column. Releases up to 0.6 did not store which
-# columns of a file the operator had left out, and members never know them. Its value is True, or
-# the columns that need no such option.
+# Whether a model gets a further column only by --use-column. Clusters of releases up to 0.6 have no
+# record of which columns of a file the operator has left out, and members never know them. Its
+# value is True, or the columns that need no such option.
 NAMED_COLUMNS: Final = "named_columns"
 WITHOUT: Final = "without"
 # Those of WITHOUT that the first device leaves out. Its offers lack them, which is no error.

@@ -94,7 +94,7 @@ def make_manifest(
     if like is not None and features is None:
         schema = schema_like(like, spec, cluster, show)
     elif features is not None:
-        # These two need a file. Without one they have no effect, and 0.3.0 accepted them.
+        # These two need a file. Without one they have no effect, but scripts pass them.
         check((_features(like, spec, cluster) - {"pieces", "known"}) | {"features"})
         schema = Schema(
             columns=features,

@@ -42,7 +42,7 @@ REPEATS_MAX: Final = APART_ERRORS_MIN
 class Intervals:
     """centres, errors: f32[values, bins], ascending predictions and the usual error at each.
 
-    factors: f32[values, LEVELS], the half width in usual errors. Release 0.8 knows only these.
+    factors: f32[values, LEVELS], the half width in usual errors. Files of 0.8 have no later field.
     edges: f32[values, BINS_MAX - 1], the answers between the ranges.
     range_factors: f32[values, BINS_MAX, LEVELS], the factors of each range.
     """

@@ -111,7 +111,7 @@ def machine_data(
         return file_or_addresses(context, parameter, given)
     paths = [*dict.fromkeys(Path(str(each)) for each in given)]
     if not context.params.get("machine") and len(paths) > 1:
-        if are_periods(paths):  # a script of an earlier release must keep running
+        if are_periods(paths):  # probably one machine's files, so only warn
             click.echo("warning: if these files are machines, give --machine for each", err=True)
             return one_file(context, parameter, given)
         click.echo(f"note: each --data is a machine: {', '.join(names_of_files(paths))}", err=True)

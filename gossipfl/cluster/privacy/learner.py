@@ -395,7 +395,7 @@ class Momentum:
     course: str = ""
 
     def encode(self) -> bytes:
-        """Without a course, in the format of earlier releases."""
+        """Without a course, the stored state omits the course's fields."""
         velocity = pack_floats(self.velocity)
         if not self.course:
             return bytes(msgpack.packb([VERSION, self.steps, velocity]))

@@ -2,8 +2,8 @@
 
 Each line has the id of the course, the number of the step in this course, the step's mu squared,
 the reader of its task, the times of its oldest and its newest row, and a hash over this line and
-all lines before it. Lines of earlier releases, and reports, lack the reader and the times. Nodes
-that protect their rows alone have no courses. They use the id of the task's manifest.
+all lines before it. Reports lack the reader and the times, and so do lines in the oldest stored
+format. Nodes that protect their rows alone have no courses. They use the id of the task's manifest.
 
 A batch pays for all its steps in one line, whose number then counts them from 2. So the ledger
 stays short for years.

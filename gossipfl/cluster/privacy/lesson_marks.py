@@ -11,8 +11,8 @@ from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
 
-# These precede the name of a store. Release 0.10 stored only the first array. The second one stays
-# separate, because its absence shows that the marks have to be completed from the lessons.
+# These precede the name of a store. Files of release 0.10 have only the first array. The second one
+# stays separate, because its absence shows that the marks have to be completed from the lessons.
 LESSONS: Final = "lessons "
 FURTHER: Final = "further marks "
 # The lessons of one call arrive closer together than this. Clients divide longer lists than
@@ -59,7 +59,7 @@ class Marks:
         table[places[places >= 0], FORMER_FIELDS:] = further[places >= 0]
         marks = np.frombuffer(b"".join(present.values()), np.uint64)
         table[find_places(arrivals, moments)] = marks.reshape(-1, len(FIELDS))
-        for field, meant in MEANT.items():  # release 0.10 has kept only the first
+        for field, meant in MEANT.items():  # marks of release 0.10 have only the first
             column = table[:, FIELDS.index(meant)]
             np.copyto(column, table[:, FIELDS.index(field)], where=column == 0)
         return cls(store, arrivals, table)

@@ -101,7 +101,7 @@ def spent_by(entries: Sequence[Entry], used: UsedRows, reader: str, rows: Traces
             costs[each.course, each.reader, span_for(each, used, reader)] += each.spent
     total = np.zeros(len(rows.spans))
     for (course, other, (first, last)), cost in costs.items():
-        # Earlier releases name no reader. They had only the task of the join file.
+        # A ledger line without a reader belongs to the task of the join file.
         is_alike = other == reader or not (other or is_defined)
         keys = used.rows_of(course) if is_alike else None
         if keys is not None and rows.keys is not None:

@@ -12,7 +12,7 @@ from gossipfl.cluster.releases.slices import SALT_BYTES
 from gossipfl.protocol.wire.releases import COURSE
 
 # A course has no slices, so its salt can mark the one that `cluster define` has begun.
-# `release course` then sends it again: after a failed delivery, or in a script for release 0.7.
+# `release course` then sends that course again, for example after a failed delivery.
 WITH_DEFINITION: Final = bytes(SALT_BYTES)
 
 

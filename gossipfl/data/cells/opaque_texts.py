@@ -2,8 +2,8 @@
 
 A name such as `hidden-5c1e0b74455a-9f2d1e0b7a41` is a key and the keyed hash of one text. So a
 model finds the input of a text that it is asked with, and a reader of the name can only test a
-guess. A rule can have plain texts and opaque names side by side. To earlier releases, an opaque
-name is one more text.
+guess. A rule can have plain texts and opaque names side by side. A node of release 0.11 treats an
+opaque name as one more text.
 """
 
 import re

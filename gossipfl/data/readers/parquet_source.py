@@ -45,7 +45,7 @@ class _ParquetRows(TypedRows):
         self._names = [part.name for part in parts if part.is_cell]
         self._origins = [*dict.fromkeys(part.origin for part in parts if part.is_cell)]
         self._head: Any = None
-        # Clusters of earlier releases can have row labels as inputs.
+        # Row labels are no inputs, unless a stored cluster or an option names them.
         labels = {name for name in self._names if name.startswith(_LABELS)}
         labels -= set(selection.names or ())
         self.source = str(path)

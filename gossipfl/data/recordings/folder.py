@@ -243,7 +243,7 @@ def testing_part(data: Path | Arrays) -> Path | None:
 def picture_part(folder: str) -> str:
     """The name in lower case, and "train" for train_images.
 
-    Recordings keep such names as fields, which commands of release 0.4 can refer to.
+    Recordings keep such names as fields, because existing commands can refer to them.
     """
     return re.sub("_(set|data|images)$", "", folder.lower())
 

@@ -8,7 +8,7 @@ It is the first of these:
 3. The moment of the call.
 
 All other names count, because a history that passed for undated would be deleted by a withdrawal
-of the last minutes. The rule reads stored lessons, so it also holds for those of earlier releases.
+of the last minutes. The rule is applied to the stored lessons, so it holds for all of them.
 """
 
 import math

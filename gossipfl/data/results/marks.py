@@ -18,7 +18,7 @@ from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.quality.copies import COARSE_MAX, GRIDS
 from gossipfl.data.results.matching import Cell, Result
 
-# The first fields of a mark are those of release 0.10, which reads them from `privacy.rows`.
+# The number of fields that a mark has in a `privacy.rows` of release 0.10. They come first.
 FORMER_FIELDS: Final = 4
 # Texts whose meaning is remembered.
 WORDS_KEPT: Final = 256
@@ -35,7 +35,7 @@ class AsGiven(NamedTuple):
     names: a hash of these names.
     written: the stated time in Unix milliseconds. One without an offset is read as UTC.
     clock_at_start, true_start: see `NodeStart.find_jump`.
-    given_meant: like `given`, after `as_meant`. Release 0.10 has hashed texts as they are.
+    given_meant: like `given`, after `as_meant`. Marks of release 0.10 hash texts as they are.
     """
 
     given: int

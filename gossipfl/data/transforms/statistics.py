@@ -74,7 +74,7 @@ class Moments:
         return bytes(msgpack.packb([self.owner, self.version, self.count, *vectors]))
 
     def pack(self, reference: "Moments | None" = None) -> bytes:
-        """Like `encode`, but shorter if the numbers are rounded. Older nodes cannot decode it.
+        """Like `encode`, but shorter if the numbers are rounded.
 
         reference: an entry that the reader has too.
         """
@@ -104,7 +104,7 @@ class Moments:
         return attrs.evolve(self, mean=mean, variance=variance)
 
     def shows_constant(self, offsets: Float64Array | float = 0.0) -> bool:
-        """Whether it has a constant that `rounded` would change, as release 0.11 published it."""
+        """Whether it has a constant that `rounded` would change, as in entries of release 0.11."""
         return bool((self.rounded(offsets).mean != self.mean)[self._constants()].any())
 
     def _constants(self) -> Mask:
@@ -372,7 +372,7 @@ class MomentSet:
                 inverse_deviation=np.ones(self.groups, np.float32),
             )
         mean, variance = self._pool(sample)
-        if further:  # all other groups keep the scale that earlier releases compute
+        if further:  # these owners count only for groups that are constant in the sample
             is_sampled = np.any([_varies(self._entries[owner]) for owner in sample], axis=0)
             mean, variance = np.where(is_sampled, (mean, variance), self._pool(sample + further))
         return _scale(mean, np.sqrt(variance))

@@ -29,7 +29,7 @@ def split(message: Message) -> tuple[str, str]:
 def encode(message: Message, host: str, target: str) -> tuple[bytes, dict[str, str]]:
     """The JSON text of a message for one address, and additional HTTP headers.
 
-    target: path and query. Messages that an earlier release has stored have only `text`.
+    target: path and query. A stored message can have only `text`.
     """
     text = message["text"]
     link = message.get("link", "")

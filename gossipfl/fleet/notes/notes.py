@@ -286,7 +286,7 @@ def _period(event: Mapping[str, Any]) -> str:
 
 
 def _course(event: Mapping[str, Any]) -> str:
-    """What follows the rule in a note about an alarm. The events of earlier releases lack it."""
+    """What follows the rule in a note about an alarm. Stored events can lack these fields."""
     now_s = event["time_s"]
     has_ended = event.get("until_s") is not None
     parts = [f"It held {from_to(event['since_s'], event['until_s'], now_s)}"] if has_ended else []

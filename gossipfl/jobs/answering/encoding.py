@@ -38,7 +38,7 @@ def decode_base(packed: bytes, agreement: Agreement) -> TrainedModel:
 
 
 def read_experience(manifest: Manifest, packed: bytes | None) -> Experience | None:
-    """None from releases up to 0.7, and if it is unreadable. The node then measures it again."""
+    """None if none is stored, or if it is unreadable. The node then measures it again."""
     with suppress(*UNREADABLE):
         return decode_experience(packed, manifest.schema) if packed else None
     return None

@@ -15,7 +15,7 @@ from gossipfl.sources.lessons.results.store import NAMELESS
 APART_S: Final = 1e-5
 # The newest requests with one id that get its result.
 LOT_MAX: Final = 100
-# Release 0.8 has stored this for an id that was asked with different readings.
+# In files of release 0.8, this marks an id that was asked with different readings.
 _AMBIGUOUS: Final[tuple[Row, ...]] = ({},)
 Lot = list[Result]
 # The stored lessons of the ids of one call; see `WaitingIds.find_stored`.

@@ -151,7 +151,7 @@ class CourseTrack(Track[Course]):
         )
         traces = Traces.of(rows, keys, inputs.find_repeated(rows))
         budget.use(traces, partial(inputs.find_twins, rows, reader))
-        count = used.rows_of(f"{name} count")  # earlier releases have stored none
+        count = used.rows_of(f"{name} count")  # a stored course can lack it
         learner.begin_course(budget, noise, rows, 0 if count is None else int(count[0]))
 
     @property

@@ -115,7 +115,7 @@ def _make_private(
         inputs.after_refresh = weigh
     if manifest.has_batches or not terms.alone:  # the first batch or course starts the training
         return learner
-    # Release 0.4 let a definition bring privacy, and its steps began at once.
+    # In a cluster of release 0.4, privacy can come from a definition and not from the join file.
     is_promised = context.definitions is not None and context.definitions.joined.promises_privacy
     is_live = any(each.is_live for each in context.job.sources.values())
     budget = RowBudget(

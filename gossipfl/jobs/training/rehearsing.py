@@ -42,8 +42,8 @@ class Rehearsing:
     met: what other devices and its own lost rows have held.
     described: the other devices that publish summaries, named as in input statistics.
     has_gaps: whether a device teaches without exact summaries.
-    may_decay: False while the model may know something that neither rows nor summaries describe,
-        as from a node of an earlier release. The weight decay of prior.py would soon erase that.
+    may_decay: False while the model may know something that neither rows nor summaries describe.
+        The weight decay of prior.py would soon erase that.
     """
 
     def __init__(

@@ -8,8 +8,8 @@ Ranges of the value are not enough: where a law rises and falls, each has rows f
 | else a far input | the direction of its farthest input |
 | neither | that direction too; with more than three inputs, the range of its value |
 
-No cell's number enters its summary. So these sums add to those of release 0.9, which has almost all
-rows in the two middle cells.
+No cell's number enters its summary. So sums can be added even if their rows were divided by another
+rule.
 """
 
 from typing import Final

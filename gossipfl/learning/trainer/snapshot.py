@@ -49,7 +49,7 @@ def decode_state(snapshot: bytes, optimizer: str, shape: tuple[int, int]) -> Tra
     try:
         version, name, numbers, raw = msgpack.unpackb(snapshot, raw=False)
         step, seed, epoch, position, rows, *limits = numbers
-        (limit,) = limits or (math.inf,)  # releases up to 0.11 stored only a finite one
+        (limit,) = limits or (math.inf,)  # snapshots up to release 0.11 omit an infinite one
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise StateError(f"trainer snapshot: damaged ({error}); remove it") from None
     if version != VERSION or name != optimizer or not isinstance(raw, bytes):

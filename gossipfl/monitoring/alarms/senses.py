@@ -43,7 +43,7 @@ def _side(text: str, sense: str) -> int | None:
 class Doubts:
     """Says once what a rule on a switch watches, if its owner can have meant the opposite.
 
-    That includes each rule on an inverse switch, because "open" was always 1 in earlier releases.
+    That includes each rule on an inverse switch, where "open" is 0 and its owner may expect 1.
     """
 
     def __init__(self, context: JobContext) -> None:

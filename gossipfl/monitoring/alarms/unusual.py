@@ -84,7 +84,7 @@ class UnusualAlarm:
     def _further(self, since_s: float, row_s: float, events: Sequence[Episode]) -> Iterator[Change]:
         """For the events of an alarm that have lasted for the rule's duration by this row."""
         own = _between(events, since_s, row_s)
-        if self._reported is None:  # an earlier release has stored the alarm
+        if self._reported is None:  # the alarm was stored without its reported events
             self._reported = _marks(own, row_s) or None
             return
         if len(self._reported) > len(events) + FORGOTTEN_MAX:

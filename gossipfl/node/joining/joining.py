@@ -207,7 +207,8 @@ def prepare_join(
         check_role(value, role)
         cluster = value.cluster_id.hex()
         option = f"join {write_knock(value.key).hex()}"
-        if _is_used(home, value) and recorded_terms(home, option) is None:  # by release 0.7
+        # The state of release 0.7 has no record of an invitation that it has used.
+        if _is_used(home, value) and recorded_terms(home, option) is None:
             record_decision(home, option, "unknown")
     present = _cluster_in(home, home.admission)
     former = _cluster_in(home, way_back)

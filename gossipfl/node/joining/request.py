@@ -37,7 +37,7 @@ HANDSHAKE_S: Final = 10.0
 FRAME_S: Final = 60.0
 # Any device can announce addresses.
 ADDRESSES_MAX: Final = 512
-# These refusals can end by themselves. Releases up to 0.8 send the first one when they are busy.
+# These refusals can end by themselves.
 TRANSIENT: Final = (Verdict.NOT_STORED, Verdict.CLOCK_BEHIND)
 # Seconds after which such a refusal is outdated, unless the node has repeated it.
 TRANSIENT_S: Final = 60.0

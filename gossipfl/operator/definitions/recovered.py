@@ -1,6 +1,7 @@
 """The options of a task whose cluster has not stored them, as far as its manifest shows them.
 
-Releases up to 0.6 stored none with --like. `deriving.py` keeps the other fields of such a manifest.
+Clusters from --like of releases up to 0.6 have none. `deriving.py` keeps the other fields of such a
+manifest.
 """
 
 from typing import Any

@@ -53,7 +53,8 @@ def find_lacking(winner: Options, lost: Options) -> Lacking:
     corrections: list[Options] = []
     kept = *winner.get("without", ()), *winner.get("target", ())
     for name in lost.get("without", ()):
-        # Release 0.7 writes no notes, so only --use-column shows that an exclusion was lifted.
+        # Options stored by release 0.7 have no notes. There, only --use-column shows that an
+        # exclusion was lifted.
         is_lifted = name in winner.get("column", ()) and f"without {name}" not in decisions
         if not (is_lifted or find_name(name, kept)):
             corrections.append({"without": (name,)})

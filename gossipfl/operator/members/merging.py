@@ -76,7 +76,7 @@ def merge(operator: Operator, mesh: Signed, now_s: float) -> Signed:
         archive = operator.archive(ledger)
         ours = operator.definition
         if ours is not None and archive.newest is None and not ledger.is_shared:
-            # An earlier release has signed it here.
+            # It was signed here, and has no lineage yet.
             choices = read_present(operator.path / CHOICES, SIGNED_BYTES_MAX)
             sealed = seal_choices(operator.authority, choices)
             archive.add(sign_lineage(operator.authority, ours.edition, (), sealed))
@@ -203,7 +203,7 @@ def _merge_definition(
     editions = [each.edition for each in (ours, theirs, *archive.lineages) if each is not None]
     rivals = {each for each in editions if each[0] == winner.number}
     if len(rivals) > 1 and winner.edition == max(editions) and winner.number < NUMBER_MAX:
-        # Earlier releases adopt only a higher number.
+        # Rival definitions share this number, so the winner gets a higher one.
         winner = _renumbered(operator, winner, winner.number + 1)
     _continue_lineage(operator, archive, winner)
     lineage = archive.newest

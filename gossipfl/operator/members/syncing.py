@@ -24,7 +24,7 @@ COLLECT_S: Final = 0.5
 
 
 class DirectorySync:
-    """records: of the members that the program knows. They show admissions of earlier releases."""
+    """records: of the members that the program knows. They show unrecorded admissions."""
 
     def __init__(
         self, operator: Operator, device: OpenedDevice, records: Callable[[], Iterable[Record]]

@@ -39,7 +39,7 @@ def admit_itself(state: Path, operator: Operator) -> None:
     admission = stored_admission(home.admission, key)
     if admission is not None and cluster_id_of(admission.authority) == operator.cluster_id:
         certificate = admission.certificate_of(key)
-        # Certificates from earlier releases do not show that they belong to a viewer.
+        # A stored certificate can lack the mark of a viewer, so the list of members decides.
         own = (each for each in operator.members if each.serial == certificate.serial)
         is_viewer = any(each.roles == [VIEWER] and not each.revoked for each in own)
         is_unmarked = is_viewer and not certificate.is_viewer

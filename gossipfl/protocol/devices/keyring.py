@@ -81,7 +81,7 @@ class Keyring:
         """The encoded keyring. It contains secrets, so the file must be private."""
         granted = None if self.granted is None else self.granted.key
         own = self.identity
-        # Omitted if it is False, so that older releases can read it too.
+        # The stored format omits this last field if it is False.
         more = [True] if self.takes_run_id else []
         return bytes(msgpack.packb([own.id, own.epoch, own.key, granted, self.counter, *more]))
 

@@ -3,8 +3,8 @@
 Normally an exchange weighs both models by their samples. That is wrong if training has ruined one
 of them, or if one has just begun to learn. The end that replies knows both sides, so it corrects
 the weights: it claims the maximum number of samples (CLAIM_ALL) or only one (CLAIM_ONE). Both ends
-weigh by this claim, also those of older versions. Such exchanges do not change the control
-variates, so their weighted sum over the cluster stays zero.
+weigh by this claim. Such exchanges do not change the control variates, so their weighted sum over
+the cluster stays zero.
 
 A harmful delta can also arrive in a reply, when the weights are fixed already. Then this end
 changes the anchor, as the link requires, but not its model. From then on it claims CLAIM_ALL on

@@ -4,8 +4,7 @@ Each topic has a queue of its owners, in the order of admission. The first of al
 the second ones, and so on. An owner whose rows differ from those of earlier devices names one more
 topic, its *novelty*. Devices with the same novelty share a queue, so they cannot crowd out others.
 
-The rule reads no content and no floats, so all nodes get the same result. Release 0.8 takes a
-novelty for an ordinary topic.
+The rule reads no content and no floats, so all nodes get the same result.
 """
 
 import math

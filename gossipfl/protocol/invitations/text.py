@@ -67,7 +67,7 @@ class Invitation:
 
 
 def write_invitation(invitation: Invitation) -> str:
-    """No shell needs quotes for the text. Release 0.6 reads only those without words at the end."""
+    """No shell needs quotes for the text. An ordinary invitation has no words at its end."""
     words = "" if invitation.role == PEER else f"-{invitation.role}"
     if invitation.replaces:
         words += f"-{_REPLACES}"

@@ -63,7 +63,7 @@ def seal_for(public_key: bytes, bundle: Admission) -> bytes:
     """
     check_size("device key", public_key, KEY_BYTES, KEY_BYTES)
     fields = attrs.astuple(bundle, recurse=False)
-    # Release 0.1 cannot read a file with a start, and 0.1 to 0.3 none with a definition.
+    # The format ends before an empty definition, and then also before an empty start.
     body = pack(*(fields if bundle.definition else fields[: -1 if bundle.start else -2]))
     try:
         return MAGIC + SealedBox(PublicKey(public_key)).encrypt(body)

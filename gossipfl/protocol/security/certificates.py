@@ -17,7 +17,7 @@ from gossipfl.protocol.security.signed import open_signed, sign
 CLUSTER_ID_BYTES = 16
 CLOCK_SKEW_S = 300  # devices without a battery clock are often minutes off
 SEED = "seed"
-# Only in clusters with a draft, because earlier releases refuse certificates with this role.
+# Only in clusters with a draft. `Certificate.is_viewer` explains the others.
 VIEWER = "viewer"
 ROLES = ("gateway", "peer", SEED, VIEWER)
 KIND = "certificate"
@@ -68,8 +68,8 @@ class Certificate:
     def is_viewer(self) -> bool:
         """Whether the operator has admitted it as a viewer.
 
-        Where earlier releases would refuse that role, the certificate has the role of a peer. It
-        is then valid for whole days and one second, which no other certificate is.
+        In a cluster without a draft, the certificate has the role of a peer. It is then valid for
+        whole days and one second, which no other certificate is.
         """
         return VIEWER in self.roles or (self.not_after_s - self.not_before_s) % DAY_S == 1
 
@@ -89,7 +89,7 @@ _FIELDS = tuple(field.name for field in attrs.fields(Certificate))
 def viewer_beside(node: Certificate) -> str:
     """The name of a viewer on the computer of this node. It fits into a request to join.
 
-    The name ties the two, because earlier releases refuse certificates with further fields.
+    The name ties the two, because the signed format of a certificate has no field for that.
     """
     return f"viewer-{node.name[:20]}-at-{node.public_key.hex()[:8]}"
 

@@ -1,9 +1,9 @@
 """Secrets that `gossipfl scan` recognises, although they look random and have no header.
 
-Earlier releases read key files of exactly 32 bytes, so there is no room for a header. Instead, the
-last 4 bytes of a new secret are a hash of the first 28. This makes no attack cheaper: a search
-among the marked keys takes 2^144 steps (2^32 marks with 2^112 steps each), and the best attack on
-any X25519 key takes 2^126.
+A key file has exactly 32 bytes, so there is no room for a header. Instead, the last 4 bytes of a
+new secret are a hash of the first 28. This makes no attack cheaper: a search among the marked keys
+takes 2^144 steps (2^32 marks with 2^112 steps each), and the best attack on any X25519 key takes
+2^126.
 """
 
 import hashlib

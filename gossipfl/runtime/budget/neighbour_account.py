@@ -53,8 +53,8 @@ SEALING_BYTES: Final = 21
 class NeighbourAccount:
     """A neighbour whose answers this node cannot pay is told to ask less often.
 
-    Viewers, the clients of a seed and release 0.5 do not follow that, and even silence costs
-    acknowledgements. So the only way to spend less on them is to end the link.
+    Viewers and the clients of a seed do not follow that, and even silence costs acknowledgements.
+    So the only way to spend less on them is to end the link.
     """
 
     def __init__(self, budget: Budget, note_need: Callable[[int], None], spacing_s: int) -> None:

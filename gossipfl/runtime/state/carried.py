@@ -120,7 +120,7 @@ def _databases(home: Home) -> Iterator[Path]:
 
 
 def _manifest_of(home: Home, db: sqlite3.Connection, path: Path, saved: Saved) -> Agreement | None:
-    """Releases up to 0.6 stored none, and only a join file has the content of a start."""
+    """Databases up to release 0.6 have none, and only a join file has the content of a start."""
     body = saved.kept.get(MANIFEST)
     stored = decode_manifest(body) if body else None
     if stored is not None and stored.start is None:

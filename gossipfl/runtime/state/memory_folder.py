@@ -31,10 +31,10 @@ PREFIX: Final = "gossipfl-state-"
 UNFINISHED: Final = "gossipfl-new-"
 # Seconds without a change after which an unlocked folder of another container is abandoned.
 UNCHANGED_S: Final = 7 * 86_400.0
-# File in the folder with mount, inode and path of the state directory. Releases until 0.5 have the
-# path in a file `home`. They would remove a folder with that file from another container.
+# File in the folder with mount, inode and path of the state directory. Folders of releases up to
+# 0.5 have the path in a file `home` instead.
 _OWNER: Final = "owner"
-# Each folder of a node has one of these files, also in earlier releases.
+# Each folder of a node has one of these files.
 _MARKS: Final = (_OWNER, "home", ".unfinished")
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 _DIGITS: Final = 16
@@ -191,7 +191,7 @@ def _mount_of(path: Path) -> bytes:
 
 
 def _family(name: str) -> str:
-    """Earlier releases remove each folder with PREFIX to which LINK does not lead."""
+    """The prefix of the folders for this link. PREFIX is reserved for those of LINK."""
     return PREFIX if name == LINK else f"gossipfl-{name}-"
 
 

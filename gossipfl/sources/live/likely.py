@@ -58,7 +58,7 @@ class Census:
     def all_lives(self) -> Iterator[Life]:
         """Of all columns that have had a reading."""
         for track in self.columns().values():
-            # Earlier releases have stored only `at_s`, which a sensor without any value has too.
+            # A stored track can have only `at_s`, which a sensor without any value has too.
             last_s = track.last_s or (track.at_s if track.recent else None)
             if last_s is not None and track.in_rows:
                 column = self.recorded.get(track.name)

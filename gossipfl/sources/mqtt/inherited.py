@@ -14,7 +14,7 @@ REMOVED: Final = "its description was removed"
 # Seconds after the first retained messages in which the descriptions have to arrive.
 DESCRIBED_S: Final = 3.0
 # The parts of `Sensor.memo`: the scopes that end the value, the topics of its retained
-# descriptions, `Route.related`, and `Column.probe`, which earlier releases lack.
+# descriptions, `Route.related`, and `Column.probe`, which a stored memo can lack.
 SCOPES, ORIGINS, RELATED, PROBE = range(4)
 
 

@@ -61,7 +61,7 @@ class Between:
 
 
 def scores_readings(schema: Schema) -> bool:
-    """Whether all detectors score the rows. Release 0.3.0 made schemas for forecasts alone."""
+    """Whether all detectors score the rows. Schemas of release 0.3.0 use only forecasts."""
     return bool(schema.kinds)
 
 

@@ -23,7 +23,7 @@ class ForecastBuilder(ExampleBuilder):
     """An example is a step that is forecast from an earlier one; see examples.py."""
 
     def resampling(self, given: FileFormat) -> Resampling:
-        """Forecasts always need means, also those of release 0.3.0."""
+        """Forecasts always need means, even if their schema has no kinds."""
         return attrs.evolve(self._by_kinds(given), for_forecast=True)
 
     def examples(

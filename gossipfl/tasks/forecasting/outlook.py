@@ -1,8 +1,8 @@
 """What is known about a future hour: its baseline, how much it varies, and a model's inputs.
 
 A model learns how an hour differs from the baseline, in units of how much hours have varied. So
-one small model suits all hours, and homes of any size. Schemas of earlier releases have the usual
-day as their baseline; see `is_blended`.
+one small model suits all hours, and homes of any size. Schemas without kinds have the usual day as
+their baseline; see `is_blended`.
 """
 
 from typing import Final

@@ -92,7 +92,7 @@ class LastingChange:
 class Prediction:
     """What the model predicts for one target, in the newest row.
 
-    task: name of the task that has made it, or "" from nodes of release 0.4 and earlier.
+    task: name of the task that has made it, or "" if it is not known.
     target: name of the predicted column.
     label, share: the class and its probability from 0 to 1. None if the target has values. The
         class is also None if it is less probable than the owner wants, see `NodeConfig.sure`.

@@ -97,7 +97,7 @@ class Pattern:
     def variants(self) -> Iterator["Pattern"]:
         """Yield this pattern and, if it mainly calms one column, that of the column being stuck.
 
-        A coarser sensor then stops altogether. Release 0.4 also described stuck readings as calm.
+        A coarser sensor then stops altogether.
         """
         yield self
         departures = self.departures[0]

@@ -160,7 +160,7 @@ def find_messages(
     records = (*read_json_lines(some, 1), *read_topics(some, 1)) if wanted and not columns else ()
     lined = Names((*columns, "topic", "value", *(name for _, each in records for name in each)))
     found = {(bool(own.find(name)), bool(lined.find(name))) for name in wanted}
-    # Models of earlier releases have a plain value among JSON as TOPIC.payload.
+    # A stored model can name a plain value among JSON as TOPIC.payload.
     if (False, True) in found or any(name.endswith(".payload") for name in wanted):
         return None
     if keeps_rows and (True, False) not in found and (True, True) in found:

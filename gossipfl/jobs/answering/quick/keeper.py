@@ -67,7 +67,8 @@ class QuickKeeper:
         self._started_s = self._clock()
         self._choose = choose
         self._lock = QuickLock()
-        # That of release 0.10 can follow the order of the lessons. The layer computes it anew.
+        # A stored correction without bounds is from release 0.10, and can depend on the order of
+        # the lessons. The layer computes it anew.
         self._is_outdated = inherited is not None and inherited.bounds is None
         self._inherited = None if self._is_outdated else inherited
         self._first_answers, self._arrival = _decode(context.saved.kept.get(QUICK_LAYER))

@@ -49,7 +49,7 @@ def _is_sound(db: sqlite3.Connection) -> bool:
         create_tables(empty)
         wanted = _read_schema(empty)
     schema = _read_schema(db)
-    # Release 0.10 lacks some tables, and another program can have added some.
+    # A file of release 0.10 lacks some tables, and another program can have added some.
     if any(wanted.get(name, own) != own for name, own in schema.items()):
         return False
     # Unlike quick_check, this compares the indexes with the rows.

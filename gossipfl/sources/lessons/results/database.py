@@ -45,8 +45,7 @@ CREATE TABLE IF NOT EXISTS dropped(label BLOB UNIQUE, count INTEGER, until_s REA
 CREATE TABLE IF NOT EXISTS imported(name TEXT, checksum INTEGER);
 PRAGMA user_version={VERSION};
 """
-# Release 0.10 lacks these, and opens a file that has them. The index tells lost withdrawals from
-# lost results.
+# Files of release 0.10 lack these. The index tells lost withdrawals from lost results.
 _PROTECTION: Final = """
 CREATE TABLE IF NOT EXISTS spare_names(number INTEGER, name BLOB, checksum INTEGER, filler BLOB);
 CREATE INDEX IF NOT EXISTS withdrawn ON results(number) WHERE body IS NULL;

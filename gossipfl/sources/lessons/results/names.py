@@ -1,6 +1,6 @@
 """Keeps further copies of the names, because one lost name would make all lessons unreadable.
 
-Release 0.10 reads and writes only the table `names`, whose checksums omit the numbers.
+Files of release 0.10 have only the table `names`, whose checksums omit the numbers.
 """
 
 import sqlite3

@@ -1,7 +1,7 @@
 """Overwrites the unused bytes of a store's file, so that a withdrawn lesson leaves no trace.
 
 `secure_delete` overwrites a row where it is. But when SQLite has moved rows between pages, it can
-leave copies in the unused middle of a page. Release 0.10 has also left rows on free pages.
+leave copies in the unused middle of a page. Files of release 0.10 also have rows on free pages.
 VACUUM would remove both, but it writes the whole file twice and needs room for that.
 """
 

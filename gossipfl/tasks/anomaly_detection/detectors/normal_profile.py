@@ -106,7 +106,7 @@ class NormalProfile:
         return attrs.evolve(self, readings=readings, threshold=threshold)
 
     def shared(self) -> "NormalProfile":
-        """What neighbours get. Without `readings`, it is what earlier releases understand."""
+        """The part of the profile that neighbours get."""
         return attrs.evolve(self, readings=None, accepted=None, window=0)
 
     def encode(self) -> bytes:
