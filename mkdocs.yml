@@ -136,7 +136,6 @@ nav:
           - reference/sensors.md
           - reference/recordings.md
           - reference/streams.md
-          - reference/front-ends.md
           - reference/pictures.md
       - Tasks and models:
           - reference/models.md
@@ -158,10 +157,8 @@ nav:
           - reference/systems.md
           - reference/signed.md
           - reference/summaries.md
-          - reference/machines.md
           - reference/page.md
           - reference/alarms.md
-          - reference/delivery.md
           - reference/privacy.md
           - reference/secure-aggregation.md
       - Microcontrollers:
