@@ -10,6 +10,8 @@ CLASSES_SHOWN: Final = 6
 # Below this saving, the error alone is so near zero that a ratio says nothing.
 SAVING_MIN: Final = -10.0
 TOO_FEW: Final = "too few rows to tell"
+CANNOT_TELL: Final = "cannot tell yet"
+CHANCE: Final = "chance can explain the difference"
 
 
 def describe_gain(gain: Gain) -> str:
@@ -40,7 +42,7 @@ def summarise_gain(gain: Gain) -> str:
     """A few words for a table, such as "20 % less error"."""
     outcome = gain.outcome
     if outcome == "unknown":
-        return "too few rows"
+        return "too few rows" if gain.has_few_rows else CANNOT_TELL
     if outcome == "same":
         return "about the same"
     if gain.helped is not None:
@@ -54,9 +56,12 @@ def summarise_gain(gain: Gain) -> str:
 
 
 def describe_estimate(gain: Gain) -> str:
-    """Such as "18 % less error than alone". It is "" for a gain that has no errors."""
+    """Such as "18 % less error than alone", or the reason why the outcome is unknown.
+
+    It is "" for a gain that has no errors.
+    """
     if gain.outcome == "unknown":
-        return TOO_FEW
+        return _explain_unknown(gain)
     if gain.outcome == "same":
         return "about the same as alone" if gain.helped else "about the same error as alone"
     return "" if gain.helped else f"{summarise_gain(gain)} than alone"
@@ -67,6 +72,13 @@ def describe_growth(growth: Growth) -> str:
     before = write_error(growth.before, growth)
     now = write_error(growth.now, growth)
     return f"Its error has grown from {before} to {now}, on {name_rows(growth.rows, growth.basis)}."
+
+
+def _explain_unknown(gain: Gain) -> str:
+    if gain.has_few_rows:
+        return TOO_FEW
+    # Two classifiers often have the same number of wrong answers.
+    return "chance can hide a difference" if gain.together == gain.alone else CHANCE
 
 
 def _is_flawless_alone(gain: Gain) -> bool:
@@ -101,6 +113,8 @@ def _comparison(gain: Gain) -> str:
     errors = f"{write_error(gain.together, gain)} with the cluster, "
     errors += f"{write_error(gain.alone, gain)} alone"
     rows = name_rows(gain.rows, gain.basis)
-    if gain.outcome == "unknown":
-        return f"{TOO_FEW}: error {errors}, on {rows}"
-    return f"{describe_estimate(gain)} on {rows} ({errors})"
+    estimate = describe_estimate(gain)
+    if gain.outcome != "unknown":
+        return f"{estimate} on {rows} ({errors})"
+    opening = estimate if gain.has_few_rows else f"{CANNOT_TELL}, because {estimate}"
+    return f"{opening}: error {errors}, on {rows}"

@@ -9,21 +9,15 @@ from gossipfl.learning.quality import ROWS_MIN, Basis
 Verdict = Literal["gain", "no gain", "worse", "too few rows"]
 """The cautious claim about a cluster's gain, after a test of chance."""
 Outcome = Literal["less", "same", "more", "unknown"]
-"""What has happened on the judged rows: less error than alone, about the same, or more."""
+"""What texts say about the error, compared with alone. It never claims more than the verdict."""
 
 # Smaller shares of the error do not matter, however sure they are.
 NEGLIGIBLE: Final = 0.05
 # Shares of wrong classes have to differ by this much, and by this number of answers.
 SHARE_MIN: Final = 0.01
 ANSWERS_MIN: Final = 1.5
-# With fewer new rows, nothing is said. Held-out rows are only a test, and need ROWS_MIN.
+# Fewer new rows are too few to compare errors. Held-out rows are only a test, and need ROWS_MIN.
 NEW_ROWS_MIN: Final = 10
-_OUTCOMES: Final[dict[Verdict, Outcome]] = {
-    "gain": "less",
-    "no gain": "same",
-    "worse": "more",
-    "too few rows": "unknown",
-}
 
 
 @frozen
@@ -78,20 +72,28 @@ class Gain:
         return 1 - self.together / self.alone
 
     @property
+    def has_few_rows(self) -> bool:
+        return self.rows < (NEW_ROWS_MIN if self.basis in ("last", "recent") else ROWS_MIN)
+
+    @property
     def outcome(self) -> Outcome:
-        """It follows from the errors, so a viewer also has it for nodes of earlier releases."""
-        if self.together is None or self.alone is None or self.verdict == "gain":
-            return _OUTCOMES[self.verdict]
-        if self.rows < (NEW_ROWS_MIN if self.basis in ("last", "recent") else ROWS_MIN):
-            return "unknown"
+        if self.verdict == "gain":
+            return "less"
+        if self.verdict == "worse":
+            return "more"
+        # "No gain" only excludes a large gain. The errors can still be far apart by chance.
+        if self.verdict == "no gain" and not self.has_few_rows and not self._errors_differ():
+            return "same"
+        return "unknown"
+
+    def _errors_differ(self) -> bool:
+        if self.together is None or self.alone is None:
+            return False
         difference = abs(self.together - self.alone)
-        is_small = difference <= NEGLIGIBLE * self.alone
         # Without rounding, 3 % would be less than a point above 2 %.
         if self.is_share and round(difference, 6) < max(SHARE_MIN, ANSWERS_MIN / self.rows):
-            is_small = True
-        if is_small and self.verdict != "worse":
-            return "same"
-        return "less" if self.together < self.alone else "more"
+            return False
+        return difference > NEGLIGIBLE * self.alone
 
 
 @frozen(kw_only=True)

@@ -6,7 +6,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.listing import join
-from gossipfl.fleet.gain import count_others, summarise_gain
+from gossipfl.fleet.gain import CHANCE, count_others, summarise_gain
 from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.view import DeviceView
 from gossipfl.learning.quality import name_rows
@@ -43,10 +43,12 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> FleetGa
     same = _with_outcome(gains, "same")
     # A device's own rows cannot show the worth of a class or a range that they lack.
     taught = {name: gain for name, gain in gains.items() if count_others(gain)}
+    reasons = _explain_unknown(_with_outcome(gains, "unknown"), total)
     if not (less or more or same or taught):
+        headline = "It is not known yet whether the cluster helps."
         if timeline.has_ended:
-            return _say("This run has not shown whether the cluster helps.")
-        return _say("It is not known yet whether the cluster helps.")
+            headline = "This run has not shown whether the cluster helps."
+        return FleetGain((headline,), " ".join(reasons))
 
     leading = [_describe_less(less, total)] if less else []
     others = []
@@ -59,10 +61,10 @@ def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> FleetGa
         leading.insert(place, _describe_more(more, total))
     if same:
         others.append(f"{_have([*same], total)} about the same error as alone.")
-    judged = less | more | same
-    if unknown := [each.name for each in learners if each.name not in judged]:
+    others += reasons
+    if unmeasured := [each.name for each in learners if each.name not in gains]:
         not_known = "not known" if timeline.has_ended else "not known yet"
-        others.append(f"For {_name(unknown, total)}, the effect on the error is {not_known}.")
+        others.append(f"For {_name(unmeasured, total)}, the effect on the error is {not_known}.")
     if not leading:
         leading.append(others.pop(0))
     return FleetGain(tuple(leading), " ".join(others))
@@ -74,6 +76,16 @@ def _say(sentence: str) -> FleetGain:
 
 def _with_outcome(gains: Gains, outcome: Outcome) -> Gains:
     return {name: gain for name, gain in gains.items() if gain.outcome == outcome}
+
+
+def _explain_unknown(gains: Gains, total: int) -> list[str]:
+    """One sentence for each reason. The table has the measured errors."""
+    sentences = []
+    if uncertain := [name for name, gain in gains.items() if not gain.has_few_rows]:
+        sentences.append(f"For {_name(uncertain, total)}, {CHANCE} in error.")
+    if short := [name for name, gain in gains.items() if gain.has_few_rows]:
+        sentences.append(f"{_have(short, total)} too few rows for a comparison.")
+    return sentences
 
 
 def _describe_less(gains: Gains, total: int) -> str:

@@ -4,7 +4,7 @@ import attrs
 import numpy as np
 import pytest
 
-from gossipfl.fleet.gain import describe_gain
+from gossipfl.fleet.gain import describe_gain, summarise_gain
 from gossipfl.fleet.vitals import Vitals, decode, encode, from_codes, to_codes
 from gossipfl.learning.own.gain import (
     counted_gain,
@@ -92,32 +92,54 @@ def test_two_more_right_rows_are_no_gain_wherever_they_are(first):
     assert measure_gain(together, alone, is_share=True).verdict != "gain"
 
 
+CHANCE = "cannot tell yet, because chance can explain the difference"
+HIDDEN = "cannot tell yet, because chance can hide a difference"
+
+
 @pytest.mark.parametrize(
-    ("verdict", "together", "start"),
+    ("verdict", "together", "summary", "start"),
     [
-        ("gain", 1.64, "18 % less error than alone"),
-        ("too few rows", 0.8, "60 % less error than alone"),
-        ("no gain", 2.06, "about the same error as alone"),
-        ("too few rows", 1.94, "about the same error as alone"),
-        ("no gain", 2.5, "25 % more error than alone"),
-        ("worse", 4, "100 % more error than alone"),
+        ("gain", 1.64, "18 % less error", "18 % less error than alone"),
+        ("no gain", 2.06, "about the same", "about the same error as alone"),
+        ("worse", 4, "100 % more error", "100 % more error than alone"),
     ],
 )
-def test_the_sentence_says_what_has_happened_whatever_the_verdict(verdict, together, start):
+def test_the_sentence_claims_what_the_verdict_carries(verdict, together, summary, start):
     numbers = {"together": together, "alone": 2.0, "least": -9.0, "most": 0.7, "rows": 140}
     gain = Gain(verdict=verdict, basis="last", unit="K", **numbers)
     errors = f"{together:#.3g} K with the cluster, 2.00 K alone"
+    assert summarise_gain(gain) == summary
     assert describe_gain(gain) == f"{start} on the last 140 rows ({errors})"
     assert from_codes(decode(encode(to_codes(Vitals(gain=gain)), {}), {})).gain == gain
 
 
-@pytest.mark.parametrize(("wrong", "outcome"), [(2, "less"), (3, "same"), (5, "same"), (6, "more")])
-def test_one_wrong_answer_makes_no_difference(wrong, outcome):
-    gain = Gain(verdict="too few rows", together=wrong / 40, alone=0.1, rows=40, is_share=True)
-    assert gain.outcome == outcome
+@pytest.mark.parametrize(
+    ("verdict", "together", "rows", "summary", "start"),
+    [
+        ("too few rows", 0.8, 140, "cannot tell yet", CHANCE),
+        ("too few rows", 1.94, 140, "cannot tell yet", CHANCE),
+        ("too few rows", 2.0, 140, "cannot tell yet", HIDDEN),
+        ("too few rows", 4, 10, "cannot tell yet", CHANCE),
+        ("no gain", 1.84, 140, "cannot tell yet", CHANCE),
+        ("no gain", 2.5, 140, "cannot tell yet", CHANCE),
+        ("too few rows", 0.8, 9, "too few rows", "too few rows to tell"),
+        ("no gain", 2.0, 9, "too few rows", "too few rows to tell"),
+    ],
+)
+def test_any_other_sentence_has_the_reason_and_the_errors(verdict, together, rows, summary, start):
+    gain = Gain(verdict=verdict, together=together, alone=2.0, rows=rows, basis="last", unit="K")
+    errors = f"{together:#.3g} K with the cluster, 2.00 K alone"
+    assert summarise_gain(gain) == summary
+    assert describe_gain(gain) == f"{start}: error {errors}, on the last {rows} rows"
 
 
-@pytest.mark.parametrize(("together", "outcome"), [(0.021, "same"), (0.02, "less")])
+@pytest.mark.parametrize(("wrong", "is_same"), [(2, False), (3, True), (5, True), (6, False)])
+def test_one_wrong_answer_makes_no_difference(wrong, is_same):
+    gain = Gain(verdict="no gain", together=wrong / 40, alone=0.1, rows=40, is_share=True)
+    assert gain.outcome == ("same" if is_same else "unknown")
+
+
+@pytest.mark.parametrize(("together", "outcome"), [(0.021, "same"), (0.02, "unknown")])
 def test_less_than_a_point_of_wrong_answers_makes_no_difference(together, outcome):
     gain = Gain(verdict="no gain", together=together, alone=0.03, rows=1000, is_share=True)
     assert gain.outcome == outcome
@@ -130,9 +152,7 @@ def test_rows_that_are_too_few_to_say_show_no_loss():
     gain = measure_gain(together[:28], alone[:28], is_share=False)
     assert gain.verdict == "too few rows"
     assert describe_gain(gain).startswith("too few rows to tell: error ")
-    assert attrs.evolve(gain, verdict="worse").outcome == "unknown"  # as release 0.9 reports it
-    assert attrs.evolve(gain, basis="last").outcome == "more"
-    assert attrs.evolve(gain, basis="last", rows=9).outcome == "unknown"
+    assert describe_gain(attrs.evolve(gain, basis="last")).startswith(CHANCE)
 
 
 def test_the_range_mostly_has_the_truth_from_the_first_rows_on():

@@ -1,5 +1,6 @@
 """The top of a device's own page, in a real browser."""
 
+import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -28,6 +29,7 @@ pytestmark = [
 
 ROWS = 400
 REWARD = "document.querySelector('#reward')"
+CANNOT_TELL = "Cannot tell yet whether the cluster helps"
 GAIN = Gain(
     verdict="gain",
     together=1.64,
@@ -146,16 +148,20 @@ async def test_a_lone_device_shows_its_classes_on_a_phone_once_it_has_answers():
 
 
 @pytest.mark.parametrize(
-    ("rows", "heading", "tone"),
+    ("verdict", "rows", "heading", "reason", "tone"),
     [
-        (140, "50 % more error than alone on the last 140 rows", "worse"),
-        (8, "Too few rows to tell whether the cluster helps", "unknown"),
+        ("worse", 140, "50 % more error than alone on the last 140 rows", "", "more"),
+        ("no gain", 140, CANNOT_TELL, "Chance can explain the difference.", "unknown"),
+        ("too few rows", 8, CANNOT_TELL, "Too few rows to tell.", "unknown"),
     ],
 )
-async def test_a_loss_leads_too_unless_its_rows_are_too_few(rows, heading, tone):
-    gain = evolve(GAIN, verdict="worse", together=3.0, rows=rows, ranges_from_others=())
+async def test_a_loss_leads_only_with_its_verdict(verdict, rows, heading, reason, tone):
+    gain = evolve(GAIN, verdict=verdict, together=3.0, rows=rows, ranges_from_others=())
     async with showing(Rooms(gain=gain), [heat()], 1280) as tab:
         assert await tab.run(f"{REWARD}.querySelector('h2').textContent") == heading
+        text = await tab.run(f"{REWARD}.textContent")
+        assert reason in text
+        assert re.search(r"3\.00 .*with the cluster, 2\.00 .*alone", text)
         assert await tab.run(f"{REWARD}.dataset.outcome") == tone
 
 

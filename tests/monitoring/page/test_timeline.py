@@ -32,15 +32,39 @@ GAIN = Gain(verdict="gain", together=0.1, alone=0.3, is_share=True, classes_from
 
 
 def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
-    errors = {"together": together, "alone": 100.0, "rows": rows}
-    return Gain(verdict="too few rows", basis="last", ranges_from_others_count=ranges, **errors)
+    """A gain whose verdict confirms the errors."""
+    gain = evolve(uncertain(together, rows), ranges_from_others_count=ranges)
+    if rows < 30:
+        return gain
+    if 90 <= together <= 110:
+        return evolve(gain, verdict="no gain")
+    return evolve(gain, verdict="gain" if together < 100 else "worse")
+
+
+def uncertain(together: float, rows: int = 1000) -> Gain:
+    return Gain(verdict="too few rows", together=together, alone=100.0, rows=rows, basis="last")
 
 
 @pytest.mark.parametrize(
     ("gains", "headline", "rest"),
     [
         ([], "It is not known yet whether the cluster helps.", ""),
-        ([judged(300, rows=8), None], "It is not known yet whether the cluster helps.", ""),
+        (
+            [judged(300, rows=8), None],
+            "It is not known yet whether the cluster helps.",
+            "a has too few rows for a comparison.",
+        ),
+        (
+            [uncertain(40), uncertain(130), uncertain(101), judged(92)],
+            "It is not known yet whether the cluster helps.",
+            "For all 4 devices, chance can explain the difference in error.",
+        ),
+        (
+            [judged(80), uncertain(40), uncertain(130), uncertain(40, rows=8)],
+            "The cluster has helped a: 20 % less error than alone on the last 1,000 rows.",
+            "For b and c, chance can explain the difference in error. "
+            "d has too few rows for a comparison.",
+        ),
         ([judged(103), judged(98)], "Both devices have about the same error as alone.", ""),
         (
             [judged(40), judged(88, rows=140), judged(50)],
@@ -64,7 +88,7 @@ def judged(together: float, rows: int = 1000, ranges: int = 0) -> Gain:
             [judged(300, rows=8, ranges=2), judged(114)],
             "a has learnt what happens in conditions that only others have met. "
             "b has 14 % more error than alone on the last 1,000 rows.",
-            "For a, the effect on the error is not known yet.",
+            "a has too few rows for a comparison.",
         ),
         (
             [judged(40, ranges=1), evolve(judged(100), classes_from_others_count=2)],

@@ -6,15 +6,10 @@ export function capitalise(text) {
   return text[0].toUpperCase() + text.slice(1);
 }
 
-/** What has happened on the judged rows, such as "60 % less error than alone". */
+/** Such as "60 % less error than alone". If the outcome is unknown, `estimate` has the reason. */
 export function headingOf({ outcome, estimate, summary }) {
-  if (outcome === "unknown") return "Too few rows to tell whether the cluster helps";
+  if (outcome === "unknown") return "Cannot tell yet whether the cluster helps";
   return capitalise(estimate || `${summary} with the cluster`);
-}
-
-/** For the style sheet. Only a loss that chance does not explain is "worse", and so red. */
-export function toneOf({ outcome, verdict }) {
-  return outcome === "more" && verdict === "worse" ? "worse" : outcome;
 }
 
 /** Shows the gain of a device, or with null hides it. */
@@ -24,7 +19,7 @@ export function showGain(gain) {
   section.hidden = gain === null;
   if (gain === null || section.dataset.content === content) return;
   section.dataset.content = content;
-  section.dataset.outcome = toneOf(gain);
+  section.dataset.outcome = gain.outcome;
   section.replaceChildren(html("h3", {}, headingOf(gain)), ...bars(gain), html("p", { class: "quiet" }, `${capitalise(gain.sentence)}.`));
 }
 

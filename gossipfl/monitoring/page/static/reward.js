@@ -2,7 +2,7 @@
 
 import { redrawWith } from "./chart.js";
 import { find, html, prose } from "./elements.js";
-import { capitalise, headingOf, toneOf } from "./gain.js";
+import { capitalise, headingOf } from "./gain.js";
 import { plotClasses, plotLines } from "./plot.js";
 import { drawProfile } from "./profile.js";
 import { get, offers } from "./server.js";
@@ -64,7 +64,7 @@ async function readProfile() {
 
 function write({ gain, neighbours }) {
   const hasNews = Boolean(gain?.rows || gain?.others);
-  find("reward").dataset.outcome = gain ? toneOf(gain) : "";
+  find("reward").dataset.outcome = gain?.outcome ?? "";
   // Without a gain to show, the owner begins by trying and teaching the model.
   find("trial")[hasNews ? "before" : "after"](find("reward"));
   const [heading, ...sentences] = hasNews ? describe(gain)
@@ -85,7 +85,7 @@ function describe(gain) {
     return [`This device ${others}`, alone && `For its own cases: ${estimate}, on ${tested} (error ${errors}).`];
   }
   const learnt = others && `it ${others}.`;
-  if (outcome === "unknown") return [headingOf(gain), alone && `Error on ${tested}: ${errors}.`];
+  if (outcome === "unknown") return [headingOf(gain), `${estimate}.`, alone && `Error on ${tested}: ${errors}.`];
   return [`${headingOf(gain)} on ${tested}`, alone && `Error: ${errors}.`, learnt];
 }
 

@@ -3,7 +3,6 @@
 import { addressOf } from "./address.js";
 import { redrawWith } from "./chart.js";
 import { arrange, find, html, prose, setText } from "./elements.js";
-import { toneOf } from "./gain.js";
 import { get } from "./server.js";
 import { drawTimeline, writeError } from "./timeline.js";
 import { NONE, byName, isCurrent, percent } from "./words.js";
@@ -114,19 +113,24 @@ function drawTable() {
     const [, together = null, alone = null] = newest.get(name) ?? [];
     const result = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
     const staysUnknown = timeline.has_ended && !timeline.tested_on && result.outcome === UNKNOWN.outcome;
-    const reason = gain ? "too few rows to tell" : "not measured";
+    const reason = gain?.estimate ?? "not measured";
     const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), describeLearnt(gain)];
     row.querySelectorAll(".number, .cases").forEach((cell, place) => setText(cell, texts[place]));
-    const tested = !result.rows ? "" : result.outcome === UNKNOWN.outcome ? ` (${result.rows})` : ` on ${result.rows.toLocaleString("en")} rows`;
-    row.querySelector(".verdict").replaceChildren(staysUnknown ? reason : result.summary, html("span", {}, tested));
+    row.querySelector(".verdict").replaceChildren(staysUnknown ? reason : result.summary, html("span", {}, describeRows(result)));
     row.lastChild.classList.toggle("none", texts.at(-1) === NONE);
-    Object.assign(row.dataset, { colour: colourOf(name), outcome: toneOf(result) });
+    Object.assign(row.dataset, { colour: colourOf(name), outcome: result.outcome });
     return row;
   }));
   const lengths = [...find("learnt-rows").querySelectorAll(".number")].map((cell) => cell.textContent.length);
   find("learnt").style.setProperty("--number", `${DIGIT_REM * Math.max(0, ...lengths)}rem`);
   setText(find("learnt-model"), timeline.tested_on ? "Shared" : "Together");
   setText(find("learnt-note"), timeline.tested_on ? TESTED : learners.some(({ gain }) => gain?.counted && !namesIn(gain).length) ? UNNAMED : "");
+}
+
+function describeRows({ outcome, rows: count }) {
+  if (!count) return "";
+  const counted = `${count.toLocaleString("en")} ${count === 1 ? "row" : "rows"}`;
+  return outcome === UNKNOWN.outcome ? ` (${counted})` : ` on ${counted}`;
 }
 
 /** The gain in the test of a demo. */
