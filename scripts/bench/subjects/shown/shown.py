@@ -9,7 +9,7 @@ later rows  the odd stretches with the even ones, and the reverse. Both have the
 first half  the first half of the later rows, with the second. Conditions and gains can change.
 shuffled    a device has two neighbours with shuffled targets, so "gain" is false at any of 20 looks
 
-The owner reads the outcome, such as "less error". The verdict in JSON also allows for chance.
+A node says "less error" only with the verdict "gain", which allows for chance.
 A gain is large if it is more than a tenth. Errors of classes count as at least 5 %.
 """
 
@@ -46,9 +46,6 @@ LARGE: Final = 0.9
 NEAR: Final = (0.7, 1.4)
 CLOSE: Final = (0.85, 1.2)
 TARGETS: Final[dict[str, tuple[Literal["<=", ">="], float]]] = {
-    "large_gains_read": (">=", 60),
-    "large_gains_read_as_losses": ("<=", 10),
-    "gains_read_beside_shuffled": ("<=", 15),
     "gains_that_hold": (">=", 85),
     "gains_beside_shuffled": ("<=", 10),
     "errors_near_next": (">=", 50),
@@ -120,7 +117,7 @@ def main() -> None:
             for node in shown:
                 if node.beliefs is not None and case != "shuffled":
                     beliefs[name].append(node.beliefs)
-            progress(f"{name}, {case}: {', '.join(each.looks[-1].outcome for each in shown)}")
+            progress(f"{name}, {case}: {', '.join(each.looks[-1].verdict for each in shown)}")
     figures = Figures()
     for group, own in by_group.items() if len(by_group) > 1 else ():
         add_figures(figures, own, f"{group}_")
@@ -169,15 +166,7 @@ def add_figures(figures: Figures, results: Results, prefix: str = "") -> None:
     losses = [each for each in (*later, *from_file) if each.gain.verdict == "worse"]
     shuffled = results["shuffled"]
     ratios = _shown_ratios(halves)
-    large = [each.gain for each in later if each.is_large]
     shares = {
-        "large_gains_read": [gain.outcome == "less" for gain in large],
-        "large_gains_read_as_losses": [x.outcome == "more" or x.verdict == "worse" for x in large],
-        "large_gains_read_from_100_rows": [x.outcome == "less" for x in large if x.rows >= 100],
-        "large_gains_read_from_file": [x.gain.outcome == "less" for x in from_file if x.is_large],
-        "gains_read_that_hold": [each.holds for each in later if each.gain.outcome == "less"],
-        "gains_read_that_last": [each.holds for each in halves if each.gain.outcome == "less"],
-        "gains_read_beside_shuffled": [node.looks[-1].outcome == "less" for node in shuffled],
         "large_gains_told_from_later_rows": [each.is_told for each in later if each.is_large],
         "gains_that_hold": [each.holds for each in (*later, *from_file) if each.is_told],
         "losses_that_hold": [each.together > each.alone for each in losses],
