@@ -90,7 +90,8 @@ async def see_the_curve_fall(tab: Tab, swarm: Swarm, viewer) -> None:
     curve = element(".curve[data-name=attic] .together")
     await until(tab, f"{curve}.getPointAtLength(1e6).y > {curve}.getPointAtLength(0).y")
     # Which verdict it is depends on how much the attic's own model happens to use the shared one.
-    await until(tab, f"!{element('#verdict')}.textContent.startsWith('It is not known')")
+    verdict = element("#learnt [data-name=attic] .verdict")
+    await until(tab, f"{verdict}.textContent.includes(' rows')")
     await until(tab, f"{element('#errors')}.textContent.includes('bath joined')")
 
 
