@@ -46,15 +46,15 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
     """See what several devices learn together. Processes on this computer play the devices.
 
     rooms: two devices monitor five cold rooms, whose readings come from a simulated PLC. You see
-        the results here, and as charts on web pages. One room behaves unusually. The owner names an
-        earlier fault in another room, and the first room's device then recognises that fault.
-        Afterwards you can name a fault yourself.
+    the results here, and as charts on web pages. One room behaves unusually. The owner names an
+    earlier fault in another room, and the first room's device then recognises that fault.
+    Afterwards you can name a fault yourself.
 
     pumps: five water pumps learn from a column of labels. One pump clogs while you watch. Its own
-        readings have no labels, but it recognises the fault because it has learnt from the others.
+    readings have no labels, but it recognises the fault because it has learnt from the others.
 
     cameras: two devices each watch a simulated gate. One is taught "gate open", and the other then
-        recognises it by day and by night. This takes about a minute, and needs gossipfl[pictures].
+    recognises it by day and by night. This takes about a minute, and needs gossipfl[pictures].
 
     wearables: eight processes learn to recognise seven exercises. Each one has the smartwatch data
     of one person. A test on two other people compares learning alone, learning together, and
