@@ -133,6 +133,12 @@ PARTS = {
     "seeds": with_seed,
 }
 PAGES = small(ROOT / "docs" / "measurements", CACHE)
+TITLES = {"frontier": "MNIST on 16 and 64 nodes"}
+LEGEND = (
+    "*Anchored, N%* is gossipfl, sending N % of the parameters a message.\n"
+    "*kB to target* is a node's traffic until FedAvg's accuracy less one point.\n"
+    "*Final* and *worst node* are accuracies. `figure` lines compare results with goals."
+)
 QUICK_KB = 45
 
 
@@ -187,9 +193,10 @@ def _write(part: Part, figures: Sequence[Figure], sections: Sequence[str]) -> No
     """Writes the part's page of docs/measurements/."""
     seeds = ", ".join(map(str, sorted({run.seed for run in part.runs})))
     head = [
-        f"# Traffic of gossip schemes: {part.name}",
+        f"# Traffic of gossip schemes: {TITLES.get(part.name, part.name)}",
         f"Created by `scripts/bench/gossip --part {part.name}`, seeds {seeds}; "
         "[explanation](gossip.md).",
+        LEGEND,
         "```\n" + "\n".join(map(str, figures)) + "\n```",
     ]
     (PAGES / f"gossip-{part.name}.md").write_text("\n\n".join([*head, *sections]) + "\n")
