@@ -196,7 +196,7 @@ def _write(part: Part, figures: Sequence[Figure], sections: Sequence[str]) -> No
         f"# Traffic of gossip schemes: {TITLES.get(part.name, part.name)}",
         f"Created by `scripts/bench/gossip --part {part.name}`, seeds {seeds}; "
         "[explanation](gossip.md).",
-        LEGEND,
+        *([LEGEND] if part.name == "frontier" else []),
         "```\n" + "\n".join(map(str, figures)) + "\n```",
     ]
     (PAGES / f"gossip-{part.name}.md").write_text("\n\n".join([*head, *sections]) + "\n")
