@@ -23,6 +23,9 @@ STATIONS: Final = (
 # Home 16 has only ten days.
 HOMES: Final = tuple(number for number in range(3, 24) if number != 16)
 PEOPLE: Final = 16
+# This copy of Cleveland's file codes chest pain, the resting ECG and the disease unlike the other
+# hospitals. By the place of the column, these are UCI's codes for its 0, 1, 2 and 3.
+CLEVELAND_CODES: Final = {2: "4231", 6: "201", -1: "10"}
 
 
 def air(fetch: Download) -> Iterator[Device]:
@@ -71,6 +74,8 @@ def hospitals(fetch: Download) -> Iterator[Device]:
         rows = []
         for line in fetch(f"processed.{hospital}.data").decode().splitlines()[1:]:
             cells = line.split(",")
+            for place, codes in CLEVELAND_CODES.items() if hospital == "cleveland" else ():
+                cells[place] = codes[int(cells[place])]
             findings = cells[: len(names)]
             if "?" not in findings:
                 rows.append((*findings, "present" if float(cells[-1]) else "absent"))
