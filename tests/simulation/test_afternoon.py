@@ -118,10 +118,10 @@ def errors_at(profile: dict, wind: float) -> tuple[float, float]:
     return together, alone
 
 
-def errors_in(text: str) -> tuple[float, float]:
-    match = re.search(r"([\d.]+) kW with the cluster, ([\d.]+) kW alone", text)
+def saving_in(text: str) -> int:
+    match = re.search(r"(\d+) % less error than alone on (the last 1,000|1,000 recent) rows", text)
     assert match, text
-    return float(match[1]), float(match[2])
+    return int(match[1])
 
 
 def check_calm_days(fleet: Seen, own: Seen, status: str) -> None:
@@ -144,15 +144,16 @@ def check_calm_days(fleet: Seen, own: Seen, status: str) -> None:
 
 
 def check_next_week(fleet: Seen, own: Seen, status: str) -> None:
-    """The errors are far apart, but the verdict is not "gain". So no text claims one."""
-    together, alone = errors_in(status)
-    assert together < 0.7 * alone
-    assert status.startswith("cannot tell yet, because chance can explain the difference")
-    assert errors_in(own.text) == (together, alone)
-    assert own.heading == "Cannot tell yet whether the cluster helps"
-    assert "Chance can explain the difference." in own.text
-    assert fleet.outcomes["young"] == "unknown"
-    assert re.search(r"young\s+[\d.]+ kW\s+[\d.]+ kW\s+cannot tell yet \(1,000 rows\)", fleet.text)
+    saving = saving_in(status)
+    assert saving > 30
+    assert saving_in(own.heading) == saving
+    # The old turbines are near the limit of "about the same", and can stand in the headline too.
+    named = r"The cluster has helped (young: |.*, the most for young\.)"
+    assert re.match(named, fleet.heading)
+    shown = re.search(r"(\d+) % less error than alone on .*1,000", fleet.heading)
+    assert abs(int(shown[1]) - saving) <= 1  # errors are sent with three digits
+    assert fleet.outcomes["young"] == "less"
+    assert {fleet.outcomes["north"], fleet.outcomes["south"]} <= {"same", "less", "more"}
     assert own.data["own_range"][1] > 11
     assert max(errors_at(own.data, 10)) < 150
 

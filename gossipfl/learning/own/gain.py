@@ -43,6 +43,10 @@ NODE_MARGIN: Final = NEGLIGIBLE + FIT_DEVIATION
 # of the rows for classes.
 LARGE: Final = 0.15
 LARGE_SHARE_OF_ROWS: Final = 0.02
+# A value's error that is this many times the other's needs no test, with at least this many rows.
+# The test takes one long spell of unmet conditions for a single observation, however large it is.
+PLAIN_FACTOR: Final = 2.0
+PLAIN_ROWS: Final = 100
 # The ends of a range are among these ratios of the errors.
 RATIOS: Final = np.concatenate([np.linspace(0, 2, 201), np.linspace(2.1, 10, 80)])
 
@@ -146,6 +150,8 @@ def measure_gain(
     (score,) = blocks.scores(np.ones(1))
     if is_share and abs(together.sum() - alone.sum()) <= CHANCE_ANSWERS:
         score = 0.0
+    if not is_share and rows >= PLAIN_ROWS:
+        score = blocks.plain_score() or score
     unweighted = [float(losses.mean()) ** power for losses in (together, alone)]
     comparisons = (*unweighted, margin), (*errors, NEGLIGIBLE)
     is_less = all(own < (1 - share) * twin for own, twin, share in comparisons)
@@ -210,6 +216,18 @@ class _Blocks:
         variances += (self.deviation * self.together.sum()) ** 2
         scores: Float64Array = totals / np.sqrt(np.maximum(variances, np.finfo(float).tiny))
         return scores
+
+    def plain_score(self) -> float:
+        """Infinite, with the sign of `scores`, if the errors differ by PLAIN_FACTOR. Otherwise 0.
+
+        That has to hold without the block that differs most, which can be a single outlier.
+        """
+        is_kept = np.arange(len(self.rows)) != np.abs(self.together - self.alone).argmax()
+        together = self.together[is_kept].sum()
+        alone = self.alone[is_kept].sum()
+        if max(together, alone) <= PLAIN_FACTOR * min(together, alone):
+            return 0.0
+        return math.copysign(math.inf, together - alone)
 
     def range_around(self, saving: float, width: float) -> tuple[float, float]:
         """The least and the most saving. Not all of `alone` may be 0."""

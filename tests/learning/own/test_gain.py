@@ -38,6 +38,18 @@ def test_the_verdict_needs_enough_rows_for_the_difference(rows, spread, verdict)
     assert measure_gain(together, squared_errors(rows, 1, 2), is_share=False).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("spell", "verdicts"), [(200, ["gain", "worse"]), (1, ["too few rows"] * 2)]
+)
+def test_a_long_spell_of_far_larger_errors_is_no_chance_but_one_row_is(spell, verdicts):
+    usual = squared_errors(600, 1, 1)
+    spoilt = squared_errors(600, 1, 2)
+    spoilt[250 : 250 + spell] = 200 / spell * 60**2
+    pairs = (usual, spoilt), (spoilt, usual)
+    found = [node_gain(*pair, is_share=False, unit="", basis="last").verdict for pair in pairs]
+    assert found == verdicts
+
+
 def test_equally_good_models_rarely_show_a_gain_even_if_successive_rows_are_alike():
     verdicts = [
         measure_gain(
