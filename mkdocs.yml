@@ -146,7 +146,6 @@ nav:
           - reference/labels.md
           - reference/reinforcement.md
           - reference/exports.md
-          - reference/operators.md
           - reference/simulation.md
       - Operation:
           - reference/node.md
@@ -210,6 +209,7 @@ nav:
   - Measurements:
       - measurements/README.md
       - measurements/fleets.md
+      - measurements/compare.md
       - measurements/own-models.md
       - measurements/rehearsal.md
       - measurements/calls.md

@@ -10,9 +10,11 @@ from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.warn import warn_caller
 from gossipfl.errors import ConfigError
 from gossipfl.lab.defaults import HISTORY_DAYS, ROUNDS
-from gossipfl.lab.gains import findings
 from gossipfl.lab.gains.chart import draw_chart
+from gossipfl.lab.gains.comparison import compare
+from gossipfl.lab.gains.findings import Findings
 from gossipfl.lab.gains.fleet import read_fleet
+from gossipfl.lab.gains.plain import as_plain
 from gossipfl.lab.gains.protected import with_protection
 from gossipfl.lab.gains.table import write_table
 from gossipfl.lab.replay.request import Replayed, replay_logs
@@ -27,27 +29,30 @@ Place = str | PathLike[str]
 
 
 class Gains:
-    """The result of `compare_devices`. Printing it gives the table of `gossipfl compare`.
+    """The result of `compare_devices`. Printing it gives the text of `gossipfl compare`.
 
     >>> gains = gossipfl.compare_devices("rooms", target="window", rounds=5)
     >>> len(gains.devices), gains.left_out
     (2, {})
 
-    devices: a dict for each, with "name", the errors "train", "alone", "together" and "pooled",
-        and "verdict". They are those of `gossipfl compare --json`, and suit `pandas.DataFrame`.
+    cases: the "answer" and the "verdict" for "history", "few_rows" and "no_labels". A case that
+        cannot be tested is None.
+    devices: a dict for each, with "name", errors such as "alone" and "together", and "verdict".
+        They are those of `gossipfl compare --json`, and suit `pandas.DataFrame`.
     left_out: why each other device is not compared.
-    conclusion: what a cluster does for all devices, in words.
+    conclusion: the three questions with their answers, in words.
     """
 
-    def __init__(self, found: findings.Findings) -> None:
+    def __init__(self, found: Findings) -> None:
         self._found = found
-        plain = found.plain()
+        plain = as_plain(found)
+        self.cases: dict[str, dict[str, Any] | None] = plain["cases"]
         self.devices: list[dict[str, Any]] = plain["devices"]
         self.left_out: dict[str, str] = plain["left_out"]
         self.conclusion: str = plain["conclusion"]
 
     def save(self, path: Place) -> None:
-        """Write a chart of the errors. Raises ConfigError unless the name ends with .svg."""
+        """Write a chart of the three cases. Raises ConfigError unless the name ends with .svg."""
         if Path(path).suffix.lower() != ".svg":
             raise ConfigError(f"{path}: the chart is SVG; end the name with .svg")
         write_whole(Path(path), lambda file: file.write_text(draw_chart(self._found), "utf-8"))
@@ -118,10 +123,7 @@ def compare_devices(
     warn_caller(fleet.notes)
     cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)
     protected = with_protection(fleet, cluster) if privacy or secure_aggregation else None
-    found = findings.compare(fleet, rounds)
-    if protected is not None:
-        found = findings.add_protected(found, protected, lambda _: None)
-    return Gains(found)
+    return Gains(compare(fleet, rounds, protected))
 
 
 @keywords_in_errors()

@@ -34,14 +34,14 @@ ABSENT: Final = {
 @click.command(cls=SectionedCommand, sections=SECTIONS, rest="Other options", absent=ABSENT)
 @click.argument("data", type=data_file, nargs=-1, required=True, metavar="FOLDER|FILE|DEVICE...")
 @click.option("--group", metavar="COLUMN", help="Column of FILE with the device of each row.")
-@path_option("--plot", metavar="FILE.svg", help="File for a chart of the errors.")
+@path_option("--plot", metavar="FILE.svg", help="File for a chart of the three answers.")
 @AS_JSON
 @click.option(
     "--rounds",
     type=click.IntRange(1),
     default=ROUNDS,
     show_default=True,
-    help="Number of rounds of each node. Real nodes make 12 in a minute.",
+    help="Number of training rounds of each simulated node. Real nodes set their own pace.",
 )
 @click.option(
     "--secure-aggregation",
@@ -66,19 +66,28 @@ def command(
 ) -> None:
     """Find out whether your devices would learn better together than alone.
 
-    FOLDER has each DEVICE, or recordings or pictures as DEVICE/CLASS/FILE. A DEVICE is a file, a
-    folder of daily files, or a node's state directory or saved.toml, whose names, labels and units
-    apply. FILE has the rows of all devices, and --group names their column. The last quarter of
-    each device's rows is held back, and four models are tested on it:
+    It simulates a cluster from copies of the devices' files, and answers three questions:
 
     \b
-    train     `gossipfl train` on the earlier rows of this device
-    alone     what its node learns without any neighbour; for forecasts, as train
-    together  the model of its node, in a simulated cluster of all devices
-    pooled    `gossipfl train` on the earlier rows of all devices, as in a cloud
+    1. Do my devices gain, with the history that they have?
+    2. Does a new device gain, with a few labelled rows?
+    3. How good is a new device without labels, compared with a fixed answer?
 
-    The result compares together with alone on the tested rows, such as "20 % less error". With
-    --json, each device also has a cautious verdict that allows for chance.
+    It tests at three dates, each time on rows that no model has learnt. It claims a gain or a
+    loss only if the newest date shows it, no date contradicts it, and chance cannot explain it.
+    A table shows these errors:
+
+    \b
+    fixed     the device's most common class, or its mean value
+    ridge     a ridge or logistic regression on the device's rows
+    train     `gossipfl train` on the device's rows
+    alone     the device's node without any neighbour
+    together  the device's node in the cluster
+    pooled    `gossipfl train` on the rows of all devices, as in a cloud
+
+    FOLDER has one DEVICE for each device, or recordings or pictures as DEVICE/CLASS/FILE. A DEVICE
+    is a file, a folder of daily files, or a node's state directory or saved.toml. One FILE can
+    also have the rows of all devices. Then --group names the column with the device.
 
     \b
     gossipfl compare watch
@@ -87,8 +96,9 @@ def command(
     gossipfl compare homes/ --target power --ahead 24
     """
     from gossipfl.lab.gains.chart import draw_chart
-    from gossipfl.lab.gains.findings import add_protected, compare
+    from gossipfl.lab.gains.comparison import compare
     from gossipfl.lab.gains.fleet import read_fleet
+    from gossipfl.lab.gains.plain import as_plain
     from gossipfl.lab.gains.protected import with_protection
     from gossipfl.lab.gains.table import write_table
 
@@ -101,20 +111,14 @@ def command(
         print_note(escaped(note))
     cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)
     protected = with_protection(fleet, cluster) if privacy or secure_aggregation else None
-    findings = compare(fleet, rounds, _print_step)
-    if protected is not None:
-        findings = add_protected(findings, protected, _print_step)
+    findings = compare(fleet, rounds, protected, logs=True)
     if as_json:
-        print_json(findings.plain())
+        print_json(as_plain(findings))
     else:
         click.echo(write_table(findings))
     if plot is not None:
         write_whole(plot, lambda path: path.write_text(draw_chart(findings), "utf-8"))
         click.echo(f"wrote {plot}", err=True)
-
-
-def _print_step(step: str) -> None:
-    click.echo(f"training {escaped(step)}", err=True)
 
 
 # These come with the options of all tasks. They stay known, so that their refusal gives a reason.

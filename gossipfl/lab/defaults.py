@@ -2,7 +2,7 @@
 
 from typing import Final
 
-# Of each node in a comparison. Real nodes make these in 50 minutes.
+# Of each node in a comparison.
 ROUNDS: Final = 600
 # Of a replayed machine. From this age on, it no longer says that it is unsure.
 HISTORY_DAYS: Final = 7.0

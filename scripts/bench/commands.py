@@ -99,6 +99,7 @@ SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "exports": {"exports": "exports.runtimes:main"},
     "fleets": {
         "fleets": "fleets.gains:main",
+        "claims": "fleets.claims:main",
         "months": "fleets.months:main",
         "nodes": "fleets.nodes:main",
         "trust": "fleets.trust:main",
@@ -220,6 +221,7 @@ ONE_THREAD: Final = (
     "anomaly-detection",
     "codec",
     "fallback",
+    "claims",
     "fleets",
     "gossip",
     "many",

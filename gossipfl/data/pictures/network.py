@@ -36,7 +36,7 @@ class Network:
         )
 
     def features(self, picture: Picture) -> Float32Array:
-        """f32[1600], in the order that `docs/reference/pictures.md` lists."""
+        """The features f32[1600] of one picture."""
         return np.asarray(self._run(picture[None], OUTPUT)[0][0])
 
     def maps(self, picture: Picture) -> tuple[Float32Array, ...]:

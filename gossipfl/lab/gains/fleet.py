@@ -1,12 +1,14 @@
 """Reads the devices of a comparison, and holds back the later rows of each."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import first_names
@@ -18,11 +20,14 @@ from gossipfl.data.datasets.devices import (
     read_devices,
     read_own_files,
 )
+from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
+from gossipfl.data.quality.screen import Screened
 from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
+from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.fleet_table import PARTIAL
 from gossipfl.data.schema_inference.hints import restarting_totals
 from gossipfl.data.schema_inference.proposal import Proposal
@@ -31,7 +36,7 @@ from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
 from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
 from gossipfl.offline_training.spec import TrainSpec
-from gossipfl.tasks.holdout import Holdout
+from gossipfl.tasks.holdout import LAST_QUARTER, SUCCESSIVE, Holdout, Stretch
 from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.sound_rows import describe
 
@@ -41,6 +46,8 @@ if TYPE_CHECKING:
 
 # More values are hardly those of devices, and training each alone would take hours.
 DEVICES_MAX: Final = 1000
+# A device with fewer rows in any stretch is tested only once.
+STRETCH_ROWS_MIN: Final = 8
 Named = Path | Arrays | Sequence[Path]
 OTHER_NAMES: Final = (
     "if a device has another name for such a column, put its node's saved.toml beside its file as "
@@ -53,7 +60,8 @@ TOO_FEW: Final = "too few rows to hold some back"
 class Fleet:
     """Devices whose rows are ready for a comparison.
 
-    holdouts: by the name of each device that takes part.
+    holdouts: by the name of each device that takes part, with the last quarter of its rows.
+    successive: the same for the `SUCCESSIVE` stretches, of each device with enough rows.
     left_out: why each other device does not.
     notes: on how the files were read.
     """
@@ -63,6 +71,25 @@ class Fleet:
     holdouts: Mapping[str, Holdout]
     left_out: Mapping[str, str]
     notes: Sequence[str] = ()
+    successive: Mapping[str, Sequence[Holdout]] = field(factory=dict)
+
+    @property
+    def dates(self) -> int:
+        """The number of dates at which the devices are tested."""
+        return len(SUCCESSIVE) if self.successive else 1
+
+    @property
+    def holdout_kind(self) -> type[Holdout]:
+        return type(next(iter(self.holdouts.values())))
+
+    def at(self, date: int) -> dict[str, Holdout]:
+        """All devices at this date. One with few rows always has the same ones."""
+        dated = {name: stretches[date] for name, stretches in self.successive.items()}
+        return {**self.holdouts, **dated}
+
+    def is_tested(self, name: str, date: int) -> bool:
+        """A device with few rows is tested only at the newest date."""
+        return name in self.successive or date == self.dates - 1
 
 
 def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
@@ -71,31 +98,30 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
     column: see `read_devices`. Raises ConfigError and DataError.
     """
     manifest, devices, notes = read_whole_devices(data, column, spec)
-    holdout = holdout_of(task_of(manifest.schema))
-    assert holdout is not None
     holdouts = {}
+    successive = {}
     left_out = {each.name: each.problem for each in devices if each.problem}
     screen = FleetScreen(manifest.schema)
     for device in devices:
         if device.examples is not None:
             given = device.format or spec.format
             screened = screen.join(device.name, device.examples, given)
-            rows = screened.usable
             if screened.skipped.all():
                 left_out[device.name] = "; ".join(map(describe, screened.findings))
                 continue
-            sound = evolve(device, examples=rows)
+            hold_back = partial(_hold_back, device, screened, manifest.schema, given)
             try:
-                held = holdout.of(sound, manifest.schema, given)
-                if screened.limited.any():  # limited values would hide the largest errors
-                    logged = evolve(device, examples=screened.logged.take(screened.places))
-                    tested = holdout.of(logged, manifest.schema, given)
-                    held = evolve(held, later=tested.later) if tested.rule == held.rule else held
-                holdouts[device.name] = held
+                holdouts[device.name] = hold_back(LAST_QUARTER)
             except TooFewRows:
                 left_out[device.name] = TOO_FEW
+                continue
+            with suppress(TooFewRows):
+                stretches = [*map(hold_back, SUCCESSIVE)]
+                if min(len(each.later) for each in stretches) >= STRETCH_ROWS_MIN:
+                    successive[device.name] = stretches
     for name, reason in screen.pause([*holdouts]).items():
         del holdouts[name]
+        successive.pop(name, None)
         left_out[name] = reason
     notes += screen.notes
     if len(holdouts) < DEVICES_MIN:
@@ -104,7 +130,22 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
             f"a comparison needs two devices with enough labelled rows, but found "
             f"{first_names(found, 4)}; {REMEDY}"
         )
-    return Fleet(manifest, spec, holdouts, left_out, notes)
+    return Fleet(manifest, spec, holdouts, left_out, notes, successive)
+
+
+def _hold_back(
+    device: DeviceRows, screened: Screened, schema: Schema, given: FileFormat, stretch: Stretch
+) -> Holdout:
+    """Raises TooFewRows."""
+    kind = holdout_of(task_of(schema))
+    assert kind is not None
+    held = kind.of(evolve(device, examples=screened.usable), schema, given, stretch)
+    if not screened.limited.any():
+        return held
+    # Limited values would hide the largest errors.
+    logged = evolve(device, examples=screened.logged.take(screened.places))
+    tested = kind.of(logged, schema, given, stretch)
+    return evolve(held, later=tested.later) if tested.rule == held.rule else held
 
 
 @parsing_once()
@@ -128,14 +169,14 @@ def read_whole_devices(
     def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
         notes.extend(proposal.notes)
         if isinstance(proposal, Proposal):
-            notes.extend(_describe_constants(proposal, spec.choices().without))
+            notes.extend(_describe_constants(proposal, (*spec.choices().without, column or "")))
             table = proposal.examples.timeline.table
             totals = restarting_totals(table, proposal.kinds, proposal.findings, proposal.schema)
             notes.extend(totals)
         if isinstance(proposal, Proposal) and (files or device_files(whole)):
             read = proposal.examples.timeline.table.notes
-            if partial := [note for note in read if PARTIAL in note]:
-                notes.extend((*partial, OTHER_NAMES))
+            if lacking := [note for note in read if PARTIAL in note]:
+                notes.extend((*lacking, OTHER_NAMES))
 
     if files:
         _check_count(len(files))

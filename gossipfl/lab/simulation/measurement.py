@@ -13,6 +13,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.basis import Basis
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import Scale
+from gossipfl.lab.simulation.own_fit import Answering
 from gossipfl.learning.evaluation import evaluate_outputs
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential
 from gossipfl.learning.report import judge_values
@@ -78,11 +79,8 @@ class Owner(Protocol):
     def adapt(self, parameters: Float32Array) -> Float32Array:
         """The same, with the offsets for the node's own rows."""
 
-    def own_model(self, shared: TrainedModel, rounds: int) -> TrainedModel:
-        """The model with which the node answers."""
-
-    def uses_shared(self, shared: TrainedModel, rounds: int) -> bool:
-        """Whether that model owes anything to the shared one."""
+    def answering(self, shared: TrainedModel, rounds: int) -> Answering:
+        """How the node answers."""
 
 
 @frozen(eq=False)

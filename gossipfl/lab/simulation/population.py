@@ -14,7 +14,7 @@ from gossipfl.answers.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import IndexArray
-from gossipfl.data.dataset import Dataset, draw_validation, split_validation
+from gossipfl.data.dataset import Dataset, draw_validation
 from gossipfl.data.datasets.partition import Parts, share_rows
 from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
 from gossipfl.data.transforms.pipeline import own_scale, prepare
@@ -30,6 +30,7 @@ from gossipfl.data.transforms.statistics import (
 from gossipfl.errors import DataError
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
+from gossipfl.lab.simulation.own_fit import UNDIVIDED, Division
 from gossipfl.lab.simulation.private import (
     begin_batch,
     begin_privately,
@@ -179,16 +180,23 @@ class Population:
 
         They are divided as the file with which a real node starts.
         """
+        train, held, _ = self._divide(node)
+        return train, held
+
+    def _divide(self, node: int) -> tuple[Dataset, Dataset | None, Division]:
         rows = self.parts[node]
         share = self.own_validation
         if not share:
-            return rows, None
+            return rows, None, UNDIVIDED
         rng = stream(self._seed, "own", node)
         has_newest = task_of(self.manifest.schema).is_supervised and ends_with_newest(rows)
-        if not has_newest or ends_with_extremes(rows, share):
-            return split_validation(rows, share, rng)
-        kept, held = Block(share).draw(rows, share, rng)
-        return (rows.take(kept), rows.take(held)) if kept.size and held.size else (rows, None)
+        is_block = has_newest and not ends_with_extremes(rows, share)
+        draw = Block(share).draw if is_block else draw_validation
+        kept, held = draw(rows, share, rng)
+        if not (kept.size and held.size):
+            return rows, None, UNDIVIDED
+        order = np.argsort(np.concatenate([kept, held]))
+        return rows.take(kept), rows.take(held), Division(order, is_block)
 
     def member(self, node: int) -> Member:
         """The node's data, learner and model, at the start of the simulation."""
@@ -196,7 +204,7 @@ class Population:
         scale = self.scales[node]
         seed = self.seeds[node]
         basis = manifest.input_basis()
-        (train, held) = self.split(node)
+        train, held, division = self._divide(node)
         judged = None if held is None else prepare(basis, held, scale)
         rows = prepare(basis, train, scale)
         learner: Learner
@@ -227,6 +235,7 @@ class Population:
             holds_out=self.own_validation > 0,
             has_company=len(self) > 1,
             local_rows=(train, held) if self.own_validation and is_separate(manifest) else None,
+            division=division,
         )
 
     def members(self) -> list[Member]:

@@ -1,26 +1,25 @@
 """What an algorithm gets in an experiment: time, links, neighbours, data and an initial model."""
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Protocol
 
 from attrs import evolve, frozen
 
 from gossipfl.answers.local.training import Knowledge
-from gossipfl.answers.own_models import Rehearses, open_own_training
+from gossipfl.answers.own_models import Rehearses, open_own_training, twin_outputs
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Vector
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.lab.simulation.churn import Presence
 from gossipfl.lab.simulation.engine import Engine
-from gossipfl.lab.simulation.local import fit_locally
 from gossipfl.lab.simulation.network import Network
+from gossipfl.lab.simulation.own_fit import UNDIVIDED, Answering, Division, fit_locally, fit_once
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat
 from gossipfl.lab.simulation.views import Views
 from gossipfl.learning.learner import Learner
 from gossipfl.learning.models.sequential import Sequential
-from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import Moment
 from gossipfl.learning.trainer.offsets import with_offsets
 from gossipfl.learning.trainer.rate_control import RateControl
@@ -55,7 +54,9 @@ class Member:
         holds_out: bool = False,
         has_company: bool = True,
         local_rows: tuple[Dataset, Dataset | None] | None = None,
+        division: Division = UNDIVIDED,
     ) -> None:
+        self._division = division
         self._has_company = has_company
         self._local_rows = local_rows
         self.has_offsets = has_offsets
@@ -104,46 +105,35 @@ class Member:
             parameters = with_offsets(parameters, self.learner.own_offsets(parameters))
         return self.complete(parameters)
 
-    def own_model(self, shared: TrainedModel, rounds: int) -> TrainedModel:
-        """The model with which a real node would answer after these rounds."""
+    def answering(self, shared: TrainedModel, rounds: int) -> Answering:
+        """How a real node would answer after these rounds."""
         manifest = shared.manifest
-        if not (task_of(manifest.schema).is_supervised and manifest.is_shared_whole):
-            return shared
-        if (local := self._fit_locally(shared, rounds)) is not None:
-            return local[0]
-        adapted = self.adapt(shared.parameters)
-        if (own := self._fit_own(manifest, adapted, rounds)) is not None:
-            return shared.with_own(own.parameters())
-        return shared.with_own(adapted) if self.has_offsets else shared
-
-    def uses_shared(self, shared: TrainedModel, rounds: int) -> bool:
-        """Whether `own_model` does; see `OwnModel`."""
-        if not task_of(shared.manifest.schema).is_supervised:
-            return True
-        if (local := self._fit_locally(shared, rounds)) is not None:
-            return local[1]
-        own = self._fit_own(shared.manifest, self.adapt(shared.parameters), rounds)
-        return own is None or own.uses_shared
-
-    def _fit_locally(self, shared: TrainedModel, rounds: int) -> tuple[TrainedModel, bool] | None:
-        if self._local_rows is None:
-            return None
-        adapted = evolve(shared, parameters=self.adapt(shared.parameters))
-        learner = self.learner
-        drawn = learner.drawn_rows() if isinstance(learner, Rehearses) else None
-        found = fit_locally(shared.manifest, Knowledge(adapted, drawn), *self._local_rows, rounds)
-        return found and (evolve(found[0], stands_for=shared), found[1])
-
-    def _fit_own(self, manifest: Manifest, adapted: Vector, rounds: int) -> OwnModel | None:
+        if not task_of(manifest.schema).is_supervised:
+            return Answering(shared)
+        is_whole = manifest.is_shared_whole
+        adapted = self.adapt(shared.parameters) if is_whole else shared.parameters
+        if (local := self._fit_locally(shared, adapted, rounds)) is not None:
+            return local
+        without_own = shared.with_own(adapted) if is_whole and self.has_offsets else shared
         own = open_own_training(manifest, self.learner, adapts=True, holds_out=self._holds_out)
         if own is None:
-            return None
+            return Answering(without_own)
         has_gaps = bool(manifest.protection.measures) or not manifest.can_rehearse
-        now = Moment(
-            rounds=rounds, judges_held=False, has_company=self._has_company, has_gaps=has_gaps
-        )
-        own.finish(adapted, now)
-        return own.model
+        now = Moment(rounds=rounds, has_company=self._has_company, has_gaps=has_gaps)
+        fit_once(own, adapted, now, self._division)
+        twin = None if own.twin is None else partial(twin_outputs, own.twin, shared)
+        if own.model is None:
+            return Answering(without_own, twin=twin)
+        return Answering(shared.with_own(own.model.parameters()), own.model.uses_shared, twin)
+
+    def _fit_locally(self, shared: TrainedModel, adapted: Vector, rounds: int) -> Answering | None:
+        if self._local_rows is None:
+            return None
+        learner = self.learner
+        drawn = learner.drawn_rows() if isinstance(learner, Rehearses) else None
+        knowledge = Knowledge(evolve(shared, parameters=adapted), drawn)
+        found = fit_locally(shared.manifest, knowledge, *self._local_rows, rounds, self._division)
+        return found and evolve(found, model=evolve(found.model, stands_for=shared))
 
     def end_round(self) -> None:
         """End a round: count it and update the averaged model."""

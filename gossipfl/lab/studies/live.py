@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-from attrs import Factory, define
+from attrs import Factory, define, evolve
 from numpy.typing import NDArray
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
@@ -18,6 +18,7 @@ from gossipfl.answers.assessing.measuring import Met, with_experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.lab.simulation.experiment import Result, Watch, needs_arrays, run
 from gossipfl.lab.simulation.measurement import Candidate, Owner, Point
+from gossipfl.lab.simulation.own_fit import Answering
 from gossipfl.lab.studies.engine import Engine
 from gossipfl.lab.studies.finished import FinishedRuns
 from gossipfl.lab.studies.study import Case, Study
@@ -162,12 +163,17 @@ class FinalModels:
         return len(self._parts)
 
     def __getitem__(self, node: int) -> TrainedModel:
+        return self.answering(node).model
+
+    def answering(self, node: int) -> Answering:
+        """The node's model, with its lone twin."""
         experiment = self._case.experiment
         shared = self.shared(node)
         if len(self) == 1 and experiment.nodes > 1:  # the model of a server stands for all nodes
-            return shared
+            return Answering(shared)
         _, member = self._parts[node]
-        return self._with_experience(member.own_model(shared, experiment.rounds), member)
+        found = member.answering(shared, experiment.rounds)
+        return evolve(found, model=self._with_experience(found.model, member))
 
     def _with_experience(self, model: TrainedModel, member: Owner) -> TrainedModel:
         """For tables, whose prepared rows begin with their readings. No answers are recorded."""
@@ -186,11 +192,6 @@ class FinalModels:
         rows = prepared.with_features(readings, schema.names)
         before = [] if self._case.experiment.manifest.start is None else [Met.unknown(schema)]
         return with_experience(model, rows, None, [self._met, *before])
-
-    def uses_shared(self, node: int) -> bool:
-        """Whether the node's own model owes anything to the shared one."""
-        _, member = self._parts[node]
-        return member.uses_shared(self.shared(node), self._case.experiment.rounds)
 
     def shared(self, node: int) -> TrainedModel:
         """The node's version of the cluster's model."""

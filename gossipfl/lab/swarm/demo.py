@@ -24,7 +24,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.errors import ConfigError, GossipFLError, PeerError
 from gossipfl.exports.sizes import exported_bytes
 from gossipfl.fleet.status import EngineStatus
-from gossipfl.lab.gains.training import answer_alone
+from gossipfl.lab.swarm.alone import answer_alone
 from gossipfl.lab.swarm.evaluation import Evaluator, Scores, percent
 from gossipfl.lab.swarm.page import SwarmPage
 from gossipfl.lab.swarm.run import Convergence, run_swarm

@@ -25,7 +25,7 @@ from gossipfl.data.readers.homeassistant.table import make_table, write_table
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.transforms.targets import measure_scale
 from gossipfl.data.windows import Windowing
-from gossipfl.lab.gains.training import answer_alone
+from gossipfl.lab.swarm.alone import answer_alone
 from gossipfl.lab.swarm.demo import VALIDATION, ProvenRun, join, run_proven
 from gossipfl.lab.swarm.evaluation import Measure, View, train_alone
 from gossipfl.lab.swarm.page import SwarmPage

@@ -21,6 +21,7 @@ def fit_logistic(
     *,
     base: Float32Array | None = None,
     is_fitted: Mask | None = None,
+    steps: int = STEPS,
 ) -> Float64Array:
     """The coefficients f64[fits, k + 1, outputs] for the values f32[n, k], the offsets last.
 
@@ -44,7 +45,7 @@ def fit_logistic(
     scaled = (inputs * np.sqrt(of_fit / 2) for of_fit in weights)
     inverse = np.linalg.inv(np.array([each @ each.T for each in scaled]) + precision)
     coefficients = ahead = np.zeros((len(weights), len(wanted), len(inputs)))
-    for step in range(STEPS):
+    for step in range(steps):
         logits = _multiply(ahead.astype(np.float32), inputs) + start
         beliefs = (1 + np.tanh(logits / 2)) / 2 if is_binary else softmax(logits, axis=1)
         errors = np.asarray(factors * (wanted - beliefs), np.float32)

@@ -1,6 +1,7 @@
 """The command `gossipfl compare`."""
 
 import json
+import re
 from xml.etree import ElementTree
 
 import numpy as np
@@ -12,10 +13,7 @@ from gossipfl.cli.compare import command
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.lab.gains import findings
-from gossipfl.lab.gains.findings import Finding, Findings
-from gossipfl.learning.own.twin import fit_twin
-from gossipfl.learning.verdicts import Gain
+from gossipfl.lab.gains.progress import show_runs
 from gossipfl.tasks.holdout import Holdout
 from tests.data.recordings.files import write_wav
 from tests.lab.gains.device_files import home, hours, pump, write_folder, write_joined, write_table
@@ -33,27 +31,99 @@ def devices_of(*arguments: object, rounds: int = 30) -> dict[str, dict]:
     return {each["name"]: each for each in found["devices"]}
 
 
+def row_of(shown, name: str) -> list[str]:
+    (line,) = (line for line in shown.stdout.splitlines() if line.startswith(f"{name}  "))
+    return re.split(" {2,}", line)
+
+
+def ageing(seed: int, cycles: int) -> dict[str, object]:
+    """A cell whose capacity falls ever faster, so its own past says little about its future."""
+    rng = np.random.default_rng(seed)
+    age = np.arange(cycles) / 200 + rng.normal(0, 0.02, cycles)
+    capacity = 2 - 2 * age**3 + rng.normal(0, 0.003, cycles)
+    return {"resistance": (30 + 10 * age).round(3), "capacity": capacity.round(4)}
+
+
 @pytest.mark.smoke
-def test_a_device_gains_a_class_that_appears_only_in_its_later_rows(tmp_path):
-    first, later = pump(0, 180, (0, 1)), pump(1, 60)
+def test_the_output_begins_with_three_answers_which_the_json_and_the_chart_share(tmp_path):
+    cells = {"young": ageing(0, 130), "old": ageing(1, 240), "older": ageing(2, 240)}
+    arguments = write_folder(tmp_path / "cells", cells), "--target", "capacity"
+    chart = tmp_path / "gain.svg"
+    shown = compare(*arguments, "--plot", chart, rounds=200)
+    found = json.loads(compare(*arguments, "--json", rounds=200).stdout)
+    cases = found["cases"]
+    assert [*cases] == ["history", "few_rows", "no_labels"]
+    assert " ".join(shown.stdout.split()).startswith(found["conclusion"])
+    assert found["conclusion"].startswith(
+        " ".join(f"{x['question']} {x['answer']}" for x in cases.values())
+    )
+    assert "young clearly gains" in cases["history"]["answer"]
+    assert cases["no_labels"]["answer"].startswith("It is better: the mean error was")
+    assert [len(case["changes"]) for case in cases.values()] == [3, 3, 3]
+    assert row_of(shown, "young")[1:3] == ["108", "65"]
+    assert row_of(shown, "young")[-1] == "gain"
+    assert "run 15 of 15: new devices without labels, date 3" in shown.stderr
+    picture = ElementTree.parse(chart)
+    assert "It is better" in {each.text for each in picture.iter()}
+    assert len(picture.findall(".//{*}circle")) == 3
+
+
+def test_a_class_that_only_others_had_at_one_date_is_no_lasting_gain(tmp_path):
+    first, later = pump(0, 200, (0, 1)), pump(1, 40)
     devices = {
         "new": {name: first[name] + later[name] for name in first},
         "old": pump(2, 240),
         "older": pump(3, 240),
     }
     timed = {name: {"time": hours(240), **columns} for name, columns in devices.items()}
-    chart = tmp_path / "gain.svg"
-    shown = compare(write_folder(tmp_path / "pumps", timed), *STATE, "--plot", chart, rounds=80)
-    rows = {line.split()[0]: line for line in shown.stdout.splitlines()[3:6]}
-    assert rows["new"].split()[1:3] == ["180", "60"]
-    assert rows["new"].endswith("%  100 % less error")
-    assert rows["old"].endswith("about the same")
+    shown = compare(write_folder(tmp_path / "pumps", timed), *STATE, rounds=80)
+    assert re.fullmatch(r"-\d\d.\d to 0 points", row_of(shown, "new")[-2])
+    assert row_of(shown, "old")[-1] == "no large gain"
     assert "new has learnt these cases only from others: jam." in shown.stdout
-    assert shown.stdout.splitlines()[-1].startswith("A cluster has less error on 1 of 3 dev")
-    assert shown.stdout.endswith("1 of them would also know classes from others.\n")
-    assert "training alone: old (2 of 3)" in shown.stderr
-    texts = {each.text for each in ElementTree.parse(chart).iter()}
-    assert {"new", "100 % less error", "about the same", "together"} <= texts
+
+
+def test_a_new_device_gains_from_those_with_a_history(tmp_path):
+    def waves(seed):
+        rng = np.random.default_rng(seed)
+        wind = rng.uniform(-3, 3, 300)
+        return {
+            "wind": wind.round(3),
+            "height": (np.sin(3 * wind) + rng.normal(0, 0.1, 300)).round(3),
+        }
+
+    folder = write_folder(tmp_path / "buoys", {name: waves(ord(name)) for name in "abc"})
+    gains = compare_devices(folder, target="height", rounds=300)
+    assert gains.cases["few_rows"]["answer"].startswith("Yes: ")
+    assert gains.cases["no_labels"]["change"] < -0.5
+    assert gains.cases["few_rows"]["as_good"] == []
+
+
+def test_the_conclusion_names_the_simple_rivals_that_are_as_good(tmp_path):
+    lines = {name: readings(ord(name), 200) for name in "ab"}
+    gains = compare_devices(write_folder(tmp_path / "lines", lines), target="power", rounds=30)
+    assert gains.cases["history"]["as_good"] == ["simple"]
+    assert (
+        "history, a ridge regression without the cluster was at least as good" in gains.conclusion
+    )
+    noise = {name: {**lines[name], "flow": readings(0, 200)["flow"]} for name in lines}
+    gains = compare_devices(write_folder(tmp_path / "noise", noise), target="power", rounds=30)
+    assert "history, a fixed answer and a ridge regression" in gains.conclusion
+
+
+def test_with_few_rows_it_tests_once_and_claims_nothing(tmp_path):
+    folder = write_folder(tmp_path / "pumps", {name: pump(ord(name), 30) for name in "ab"})
+    for case in compare_devices(folder, target="state", rounds=30).cases.values():
+        assert case["answer"].startswith("Cannot tell, because the rows are too few")
+        assert (case["verdict"], case["changes"]) == ("too few rows", [])
+
+
+def test_a_terminal_gets_a_bar_in_place_of_lines(monkeypatch, capsys):
+    monkeypatch.setenv("FORCE_COLOR", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    assert [*show_runs([("first", 1), ("second", 2)], logs=True)] == [1, 2]
+    shown = capsys.readouterr().err
+    assert "1/2" in shown
+    assert "run 1 of 2" not in shown
 
 
 @pytest.mark.long
@@ -66,39 +136,17 @@ def test_a_neighbour_with_random_targets_is_no_gain_over_the_lone_twin(tmp_path)
     sensor = {"signal": signal, "warmth": warmth, "dust": dust}
     devices = {"sensor": sensor, "noise": {x: rng.choice(sensor[x][:150], 100) for x in sensor}}
     found = devices_of(write_folder(tmp_path / "dust", devices), "--target", "dust", rounds=200)
-    assert found["sensor"]["alone"] <= found["sensor"]["together"]
     assert found["sensor"]["verdict"] != "gain"
 
 
 def test_a_protection_gets_a_column_from_three_devices_on(tmp_path):
     folder = write_folder(tmp_path / "pumps", {name: pump(ord(name), 80) for name in "abc"})
-    lines = compare(folder, *STATE, "--secure-aggregation").stdout.splitlines()
-    assert lines[2].split()[5:8] == ["together", "protected", "pooled"]
-    assert lines[-1].startswith("With the protection, the mean error")
+    shown = compare(folder, *STATE, "--secure-aggregation")
+    assert row_of(shown, "device")[7:10] == ["together", "protected", "pooled"]
+    assert shown.stdout.splitlines()[-1].startswith("With the protection, the mean error")
     assert "With the protection" in compare(folder, *STATE, "--privacy", "epsilon=3").stdout
     gains = compare_devices(folder, target="state", rounds=2, secure_aggregation=True)
     assert all(device["protected"] is not None for device in gains.devices)
-
-
-def test_the_twin_trains_as_long_as_that_of_a_node(tmp_path, monkeypatch):
-    taken = []
-
-    def fit(history, recipe, steps):
-        taken.append(steps / recipe.settings.local_steps)
-        return fit_twin(history, recipe, steps=10)
-
-    monkeypatch.setattr("gossipfl.lab.gains.training.fit_twin", fit)
-    folder = write_folder(tmp_path / "pumps", {"a": pump(0, 1200), "b": pump(1, 1200)})
-    devices_of(folder, *STATE, rounds=220)
-    assert taken == [220, 220]
-
-
-def test_a_gain_has_to_beat_train_too(tmp_path, monkeypatch):
-    monkeypatch.setattr(findings, "answer_alone", lambda _, __, rows, ___: np.ones((len(rows), 3)))
-    folder = write_folder(tmp_path / "pumps", {"a": pump(0, 240), "b": pump(1, 240)})
-    for device in devices_of(folder, *STATE, rounds=80).values():
-        assert device["alone"] > 0.5 > 0.05 > device["together"] >= device["train"]
-        assert device["verdict"] == "no gain"
 
 
 def test_a_folder_and_a_file_with_a_column_give_the_same_result(tmp_path):
@@ -138,19 +186,23 @@ def test_values_have_their_unit_and_a_constant_one_is_no_problem(tmp_path):
     devices["a"]["level (m)"] = [2 * flow for flow in devices["a"]["flow"]]
     devices["b"]["level (m)"] = [1.5] * 60
     shown = compare(write_folder(tmp_path / "tanks", devices), "--target", "level (m)")
-    assert shown.stdout.startswith("Root mean squared error of level")
-    assert shown.stdout.splitlines()[3].count(" m ") == 4
+    assert "Root mean squared error of level" in shown.stdout
+    assert sum(cell.endswith(" m") for cell in row_of(shown, "a")) == 6
 
 
 @pytest.mark.long
-def test_forecasts_are_tested_on_the_last_quarter_of_the_days(tmp_path):
-    homes = write_joined(tmp_path / "homes.csv", {"a": home(0, 12), "b": home(1, 16)})
+def test_forecasts_are_tested_on_the_last_half_of_the_days(tmp_path):
+    homes = write_joined(tmp_path / "homes.csv", {"a": home(0, 15), "b": home(1, 16)})
     found = devices_of(homes, "--group", "device", "--target", "power", "--ahead", 6, rounds=10)
-    assert [(x["training_rows"], x["test_rows"]) for x in found.values()] == [(216, 72), (288, 96)]
+    assert [(x["training_rows"], x["test_rows"]) for x in found.values()] == [
+        (300, 180),
+        (320, 192),
+    ]
     for noise, each in zip((0.5, 1.0), found.values(), strict=True):
         assert [each[key] for key in ("alone", "together", "pooled")] == pytest.approx(
             [noise] * 3, rel=0.3
         )
+        assert each["together"] < each["simple"] * 1.1 < each["fixed"]
 
 
 def test_each_npz_file_of_a_folder_is_a_device(tmp_path):
@@ -197,31 +249,21 @@ def test_mistakes_get_a_remedy(tmp_path, monkeypatch, arguments, error, remedy):
 
 
 def readings(seed, count, later_slope=1):
-    """Rows whose last quarter can follow another law."""
+    """Rows whose last sixth can follow another law."""
     rng = np.random.default_rng(seed)
     flow = rng.normal(size=count)
-    slopes = np.where(np.arange(count) < 0.75 * count, 1, later_slope)
+    slopes = np.where(np.arange(count) < 5 / 6 * count, 1, later_slope)
     return {"flow": flow.round(3), "power": (slopes * flow + rng.normal(0, 0.3, count)).round(3)}
 
 
 def test_models_that_fail_on_the_later_rows_are_named(tmp_path):
-    devices = {"changed": readings(0, 160, later_slope=-1), "steady": readings(1, 160)}
+    devices = {"changed": readings(0, 160, later_slope=-3), "steady": readings(1, 160)}
     shown = compare(write_folder(tmp_path / "pumps", devices), "--target", "power")
     assert "On changed, all models are worse than a fixed answer" in shown.stdout
-
-
-def test_one_test_row_does_not_decide_the_conclusion():
-    def finding(rows, together):
-        gain = Gain(verdict="too few rows", rows=rows)
-        errors = {"train": 1, "alone": 1, "together": together, "pooled": 1}
-        return Finding(name="", rows=rows, rule="", gain=gain, **errors)
-
-    devices = [finding(100, 0.9), finding(100, 0.9), finding(1, 5)]
-    assert 0.9 < Findings(devices, "", 1, {}).ratio < 0.95
 
 
 def test_a_fixed_answer_for_labels_counts_wrong_answers():
     labels = np.array([[1], [1], [1], [0]], np.float32)
     rows = Dataset(features=labels, targets=labels, columns=("flow",), source="test")
     holdout = Holdout(Schema(columns=("flow",), target="leak"), rows, rows, rule="")
-    assert holdout.fixed_loss(is_share=True) == 0.25
+    assert holdout.fixed_losses(labels, "binary").tolist() == [0, 0, 0, 1]

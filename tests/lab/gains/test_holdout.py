@@ -38,6 +38,40 @@ def test_the_later_rows_are_held_back(tmp_path, columns, later):
     assert len(holdout.earlier) == 30
 
 
+@pytest.mark.parametrize(
+    "columns",
+    [
+        {"time": hours(96), "y": [7 * row % 96 + 0.5 for row in range(96)]},
+        {"y": np.sqrt(np.arange(96))},
+        {"y": ["a"] * 48 + ["b"] * 48},
+    ],
+    ids=["time", "sorted values", "sorted classes"],
+)
+def test_each_date_learns_what_the_former_one_has_tested(tmp_path, columns):
+    fleet = fleet_of(tmp_path, {**columns, "x": [11 * row % 96 + 0.5 for row in range(96)]})
+    dates = fleet.successive["a"]
+    learnt = [{*each.earlier.features[:, 0]} for each in dates]
+    tested = [{*each.later.features[:, 0]} for each in dates]
+    assert [len(rows) for rows in learnt] == [48, 64, 80]
+    assert [len(rows) for rows in tested] == [16, 16, 16]
+    assert [*map(set.union, learnt, tested)][:2] == learnt[1:]
+    assert not any(map(set.intersection, learnt, tested))
+    new = dates[-1].as_new()
+    assert new.rows == 20
+    assert np.ptp(new.earlier.targets) > 0.5 * np.ptp(dates[-1].earlier.targets)
+
+
+def test_no_date_of_a_forecast_learns_or_tests_later_readings(tmp_path):
+    dates = fleet_of(tmp_path, home(0, 36), target="power", ahead=6).successive["a"]
+    assert [(each.first, len(each.series)) for each in dates] == [
+        (432, 576),
+        (576, 720),
+        (720, 864),
+    ]
+    assert len(dates[0].earlier) < len(dates[1].earlier) < len(dates[2].earlier)
+    assert dates[0].as_new().rows == 240
+
+
 def test_overlapping_windows_share_no_reading_with_the_later_ones(tmp_path):
     columns = {"x": NUMBERS, "y": NUMBERS[::-1]}
     holdout = fleet_of(tmp_path, columns, window=3, stride=1).holdouts["a"]

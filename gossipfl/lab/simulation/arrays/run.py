@@ -35,6 +35,7 @@ from gossipfl.lab.simulation.arrays.rows import stack_priors, stack_rows
 from gossipfl.lab.simulation.chance import seeds_of_streams, stream, words_of, ziggurat
 from gossipfl.lab.simulation.churn import Churn
 from gossipfl.lab.simulation.measurement import Candidate, Vectors
+from gossipfl.lab.simulation.own_fit import Answering
 from gossipfl.lab.simulation.population import Population
 from gossipfl.lab.simulation.run import Totals
 from gossipfl.lab.simulation.scenario import Conditions
@@ -384,11 +385,8 @@ class _Judged:
     def adapt(self, parameters: Float32Array) -> Float32Array:
         return self._member.adapt(parameters)
 
-    def own_model(self, shared: TrainedModel, rounds: int) -> TrainedModel:
-        return self._population.member(self._node).own_model(shared, rounds)
-
-    def uses_shared(self, shared: TrainedModel, rounds: int) -> bool:
-        return self._population.member(self._node).uses_shared(shared, rounds)
+    def answering(self, shared: TrainedModel, rounds: int) -> Answering:
+        return self._population.member(self._node).answering(shared, rounds)
 
 
 @frozen(eq=False)

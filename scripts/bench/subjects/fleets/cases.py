@@ -5,10 +5,11 @@ from pathlib import Path
 from typing import Final
 
 import numpy as np
-from attrs import Factory, astuple, define, evolve, frozen
+from attrs import Factory, asdict, astuple, define, evolve, frozen
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.lab.gains.cases import Holdouts, every_second, with_newcomers
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.protected import with_protection
 from gossipfl.lab.gains.training import train_alone, train_pooled, train_together
@@ -28,7 +29,6 @@ LEAST: Final = 0.05
 ORIGINS_APART: Final = 13
 # A column with no more values than this is a code or a flag, and has no ranges.
 CODES_MAX: Final = 10
-Holdouts = Mapping[str, Holdout]
 
 
 @frozen(eq=False)
@@ -45,17 +45,6 @@ class AlwaysYoung(ForecastHoldout):
                 errors.append(forecast(model, history).values - series.values[end : end + steps])
         squares = np.square(errors).ravel()
         return squares[np.isfinite(squares)]
-
-
-def shortened(holdout: Holdout, rows: int, *, is_by_class: bool = False) -> Holdout:
-    """The same test, after only the newest of the earlier rows."""
-    if isinstance(holdout, ForecastHoldout):
-        return _shortened_series(holdout, rows, ForecastHoldout)
-    earlier = holdout.earlier
-    if not is_by_class:
-        return evolve(holdout, earlier=earlier.newest(rows))
-    kept = [np.flatnonzero(earlier.targets == each)[-rows:] for each in np.unique(earlier.targets)]
-    return evolve(holdout, earlier=earlier.take(np.sort(np.concatenate(kept))))
 
 
 def with_gap(holdout: Holdout, place: int) -> Holdout:
@@ -90,12 +79,8 @@ def _is_outside_range(holdout: Holdout) -> Mask:
 
 def always_young(holdout: Holdout, days: int) -> Holdout:
     assert isinstance(holdout, ForecastHoldout)
-    return _shortened_series(holdout, days * holdout.series.per_day, AlwaysYoung)
-
-
-def _shortened_series(holdout: ForecastHoldout, rows: int, kind: type[ForecastHoldout]) -> Holdout:
-    series = holdout.series.part(holdout.first - rows, len(holdout.series))
-    return kind.at(series, rows, holdout.schema, holdout.later)
+    short = holdout.shortened(days * holdout.series.per_day)
+    return AlwaysYoung(**asdict(short, recurse=False))
 
 
 def error_ratio(errors: Float64Array, others: Float64Array, *, is_share: bool) -> float:
@@ -180,8 +165,8 @@ class Measurer:
         """Every second device has these rows and is judged. Two runs judge all."""
         self._measure_apart(short)
         found = dict[str, tuple[float, ...]]()
-        for judged in ([*short][::2], [*short][1::2]):
-            holdouts = {**self.fleet.holdouts, **{name: short[name] for name in judged}}
+        for judged in every_second(short):
+            holdouts = with_newcomers(self.fleet.holdouts, short, judged)
             found.update(self._run(holdouts, judged))
         return self._collect(found)
 

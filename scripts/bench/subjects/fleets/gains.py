@@ -1,4 +1,4 @@
-"""Measures whether real devices learn better together than alone, as `gossipfl compare` does.
+"""Measures whether real devices learn better together than alone, on their last quarter.
 
 all         each device has all of its earlier rows
 few         each has few: two days of a machine, 20 patients, three rows of each class
@@ -38,6 +38,7 @@ from attrs import evolve
 
 from gossipfl.common.options import read_options
 from gossipfl.data.datasets.named import find_file
+from gossipfl.lab.gains.cases import Holdouts
 from gossipfl.lab.gains.fleet import Fleet, read_fleet
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.kernels import prepare_model
@@ -45,10 +46,8 @@ from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress, 
 from scripts.bench.common.private import add_privacy, figures_for
 from scripts.bench.subjects.fleets.cases import (
     Errors,
-    Holdouts,
     Measurer,
     always_young,
-    shortened,
     with_gap,
 )
 from scripts.bench.subjects.fleets.cloud import cloud_python
@@ -187,7 +186,7 @@ def read_source(name: str, source: Source, seed: int, devices: int | None) -> Fl
 def measure_cases(measurer: Measurer, source: Source) -> Iterator[tuple[str, Errors]]:
     whole = measurer.fleet.holdouts
     few = {
-        name: shortened(each, source.few, is_by_class=source.is_by_class)
+        name: each.shortened(source.few, is_by_class=source.is_by_class)
         for name, each in whole.items()
     }
     return _measure_with(measurer, few, is_forecast=source.is_forecast)

@@ -21,7 +21,7 @@ from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import Fleet, read_whole_devices
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.kernels import prepare_model
-from gossipfl.tasks.holdout import LATER, Holdout
+from gossipfl.tasks.holdout import LAST_QUARTER, Holdout
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.sound_rows import rows_for_scales
 
@@ -48,7 +48,7 @@ class Table:
         if "part" in header:
             parts = cells[:, header.index("part")]
         else:
-            parts = np.where(np.arange(len(rows)) < (1 - LATER) * len(rows), "new", "test")
+            parts = np.where(np.arange(len(rows)) < LAST_QUARTER.begin * len(rows), "new", "test")
         dropped = ("part",) if keeps_times else ("time", "part")
         names = [name for name in header if name not in dropped]
         return cls(names, cells[:, [*map(header.index, names)]], parts)

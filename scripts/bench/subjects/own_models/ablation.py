@@ -33,7 +33,7 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.figures import Figures, make_parser, progress, small
-from scripts.bench.subjects.fleets.cases import LEAST, shortened, with_gap
+from scripts.bench.subjects.fleets.cases import LEAST, with_gap
 from scripts.bench.subjects.fleets.gains import QUICK_DEVICES, QUICK_ROUNDS, ROUNDS, read_source
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS, MADE_UP, Source
 
@@ -107,7 +107,7 @@ def _lone_networks_once() -> Iterator[None]:
 def _runs(fleet: Fleet, source: Source, case: str) -> Iterator[tuple[list[Holdout], range]]:
     """The rows of all devices, and the places of those that are judged."""
     whole = [*fleet.holdouts.values()]
-    short = [shortened(each, source.few, is_by_class=source.is_by_class) for each in whole]
+    short = [each.shortened(source.few, is_by_class=source.is_by_class) for each in whole]
     if case == "unmet":
         short = [with_gap(each, place) for place, each in enumerate(whole)]
     if case in ("all", "few"):

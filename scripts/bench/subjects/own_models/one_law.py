@@ -35,7 +35,7 @@ def points_gained(task: Task, train: Path) -> float:
     with_offsets = []
     for node in nodes:
         shared = TrainedModel(manifest, node.replica.average, node.member.scale)
-        own.append(node.member.own_model(shared, experiment.rounds))
+        own.append(node.member.answering(shared, experiment.rounds).model)
         with_offsets.append(shared.with_own(node.member.adapt(shared.parameters)))
     return 100 * (score(own) - score(with_offsets))
 

@@ -17,9 +17,10 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.lab.gains.cases import Holdouts
 from gossipfl.lab.gains.fleet import Fleet
 from scripts.bench.common.figures import Figures, make_parser, progress, small
-from scripts.bench.subjects.fleets.cases import Holdouts, Measurer, shortened, with_gap
+from scripts.bench.subjects.fleets.cases import Measurer, with_gap
 from scripts.bench.subjects.fleets.gains import QUICK_DEVICES, read_source
 from scripts.bench.subjects.fleets.marked import Marked
 from scripts.bench.subjects.fleets.sources import FLEETS, MADE_UP
@@ -62,7 +63,7 @@ def _read(name: str | Path, seed: int, devices: int | None) -> tuple[Fleet, Hold
         return Marked.read(name, devices, keeps_times=True).prepare(seed)
     source = small(FLEETS, MADE_UP)[name]
     fleet = read_source(name, source, seed, devices)
-    return fleet, {device: shortened(rows, source.few) for device, rows in fleet.holdouts.items()}
+    return fleet, {device: rows.shortened(source.few) for device, rows in fleet.holdouts.items()}
 
 
 def _measure(fleet: Fleet, few: Holdouts, units: Iterable[str]) -> Iterator[tuple[str, float]]:

@@ -25,7 +25,7 @@ from gossipfl.learning.trainer.model_rows import ModelRows, model_rows
 from gossipfl.learning.trainer.offsets import find_offsets, with_offsets
 from gossipfl.learning.trainer.training import class_weights
 from gossipfl.learning.verdicts import Gain
-from gossipfl.tasks.holdout import BY_CLASS, Holdout
+from gossipfl.tasks.holdout import Holdout
 
 # The later rows arrive in this many stretches, and an owner looks after each.
 LOOKS: Final = 20
@@ -270,7 +270,7 @@ class Device:
 def _in_order_of_arrival(holdout: Holdout) -> IndexArray:
     """Rows that are sorted by class have no time, so their classes arrive side by side."""
     later = holdout.later
-    if holdout.rule != BY_CLASS:
+    if not holdout.is_by_class:
         return np.arange(len(later))
     progress = np.zeros(len(later))
     for label in np.unique(later.targets):

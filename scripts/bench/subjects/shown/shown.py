@@ -15,7 +15,6 @@ A gain is large if it is more than a tenth. Errors of classes count as at least 
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import Final, Literal
@@ -24,11 +23,12 @@ import numpy as np
 from attrs import evolve, frozen
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.lab.gains.cases import Holdouts
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.holdout import Holdout
 from scripts.bench.common.figures import Figures, make_parser, progress, small
-from scripts.bench.subjects.fleets.cases import LEAST, Holdouts, shortened
+from scripts.bench.subjects.fleets.cases import LEAST
 from scripts.bench.subjects.fleets.gains import read_source
 from scripts.bench.subjects.fleets.marked import Marked
 from scripts.bench.subjects.fleets.sources import FLEETS, GROUPS, MADE_UP, Source
@@ -131,8 +131,10 @@ def read(name: str, source: Source | Path) -> tuple[Fleet, Holdouts]:
     if isinstance(source, Path):
         return Marked.read(source).prepare(0)
     fleet = read_source(name, source, 0, None)
-    shorten = partial(shortened, rows=source.few, is_by_class=source.is_by_class)
-    return fleet, {device: shorten(each) for device, each in fleet.holdouts.items()}
+    return fleet, {
+        device: each.shortened(source.few, is_by_class=source.is_by_class)
+        for device, each in fleet.holdouts.items()
+    }
 
 
 def run_cases(fleet: Fleet, young: Holdouts, rounds: int) -> Iterator[tuple[str, list[Shown]]]:

@@ -30,7 +30,7 @@ from gossipfl.data.quality.finding import Check, Finding
 from gossipfl.errors import DataError
 from gossipfl.offline_training.run import read_for_training, train_baseline
 from gossipfl.offline_training.spec import TrainSpec
-from gossipfl.tasks.holdout import LATER
+from gossipfl.tasks.holdout import LAST_QUARTER
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.sound_rows import screen_file
 from scripts.bench.common.figures import Figures, make_parser, progress
@@ -74,7 +74,7 @@ def write_logs(path: Path, out: Path) -> Iterator[Log]:
     devices = cells[:, header.index("device")] if "device" in header else np.full(len(cells), "")
     for device in np.unique(devices):
         rows = cells[devices == device]
-        is_test = np.arange(len(rows)) >= (1 - LATER) * len(rows)
+        is_test = np.arange(len(rows)) >= LAST_QUARTER.begin * len(rows)
         if "part" in header:
             is_test = rows[:, header.index("part")] == "test"
         earlier = rows[~is_test][:, is_used].tolist()
