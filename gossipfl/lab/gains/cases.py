@@ -6,7 +6,7 @@ the others in a second one. So the time grows only in proportion to the number o
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, Literal
+from typing import Final, Literal, cast
 
 import numpy as np
 from attrs import evolve, frozen
@@ -15,7 +15,7 @@ from gossipfl.answers.assessing.measuring import Met, within_limits
 from gossipfl.answers.local.definition import is_table
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.errors import TooFewRows
@@ -99,8 +99,8 @@ class Trial:
             holdout = holdouts[name]
             outputs = _with_scale_of(holdout.earlier, shared).outputs(holdout.later.features)
             together = holdout.losses_of(self._within_limits(outputs, known), loss)
-            targets = [each.earlier.targets for each in holdouts.values() if each is not holdout]
-            fixed = holdout.fixed_losses(np.concatenate(targets), loss)
+            parts = [each.earlier.targets for each in holdouts.values() if each is not holdout]
+            fixed = holdout.fixed_losses(cast(Targets, np.concatenate(parts)), loss)
             yield name, {"together": together, "fixed": fixed}
 
     def _of_node(self, holdout: Holdout, node: Answering, train: Float64Array | None) -> Losses:
