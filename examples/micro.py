@@ -1,6 +1,6 @@
 """An exported model in TensorFlow Lite Micro, the interpreter for microcontrollers.
 
-    pip install 'gossipfl[tflite]' tflite-micro    # for Python 3.11 on Linux
+    pip install 'gossipfl[tflite]' tflite-micro    # for Python 3.14 on Linux
     python micro.py
 
 On a chip, `xxd -i activity.tflite` turns the file into an array for the interpreter in C++.

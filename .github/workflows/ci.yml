@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -39,7 +39,7 @@ jobs:
     timeout-minutes: 60
     # .ci/run installs programs by their names in Debian 12.
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --init --shm-size 1g --privileged  # for emulated devices and their networks
     steps:
       - uses: actions/checkout@v5
@@ -64,7 +64,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - run: python -m pip install --constraint constraints.txt --editable . pytest pytest-timeout pytest-trio
       # The fixtures of the other tests need Linux.
       - run: python -m pytest --noconftest -m "soak or not soak" tests/systems/test_laptop.py

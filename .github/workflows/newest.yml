@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -37,7 +37,7 @@ jobs:
     timeout-minutes: 60
     # .ci/run installs programs by their names in Debian 12.
     container:
-      image: python:3.11-bookworm
+      image: python:3.14-bookworm
       options: --init --shm-size 1g --privileged  # for emulated devices and their networks
     steps:
       - uses: actions/checkout@v5

@@ -83,7 +83,7 @@ class NodeThread(threading.Thread):
 class _AtExit:
     """Stops the services that still run when the program ends, so that they can store their state.
 
-    The functions of `atexit` run too late: from Python 3.12 on, they cannot start threads, which
+    The functions of `atexit` run too late: they cannot start threads, which
     services need. Python waits for this thread, and then ends the others.
     """
 

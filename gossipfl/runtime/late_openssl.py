@@ -11,9 +11,8 @@ from threading import RLock
 from types import ModuleType
 from typing import Any, Final
 
-# Python's own hash functions. Some distributions leave them out; 3.11 has two modules for SHA-2.
-OWN: Final = ("_md5", "_sha1", "_sha3", "_blake2")
-SHA2: Final = (("_sha2",), ("_sha256", "_sha512"))
+# Python's own hash functions. Some distributions leave them out.
+OWN: Final = ("_md5", "_sha1", "_sha2", "_sha3", "_blake2")
 # NumPy, trio and shutil import these, but most nodes never use them. They take 1 MB.
 # Each has the module without which its import fails, as it does in some builds of Python.
 UNUSED: Final = {"idna": "idna", "pickle": "pickle", "bz2": "_bz2", "lzma": "_lzma"}
@@ -84,4 +83,4 @@ def import_asyncio() -> None:
 
 
 def _has_own_hashes() -> bool:
-    return all(map(find_spec, OWN)) and any(all(map(find_spec, names)) for names in SHA2)
+    return all(map(find_spec, OWN))

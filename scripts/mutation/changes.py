@@ -21,7 +21,7 @@ PAIRS: Final = (
 )
 OPPOSITES: Final = dict(PAIRS) | {second: first for first, second in PAIRS}
 FUNCTIONS: Final = {"min": "max", "max": "min", "any": "all", "all": "any"}
-# Types and messages change no behaviour. Positions within f-strings are wrong in Python 3.11.
+# Types and messages change no behaviour.
 SKIPPED_FIELDS: Final = ("annotation", "returns", "exc", "msg", "pattern")
 
 

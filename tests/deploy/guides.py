@@ -56,7 +56,7 @@ def download_packages(clone: Path, folder: Path, *wanted: str) -> None:
     """For a Debian system without a network. The clone has a wheel."""
     (wheel,) = clone.glob("dist/*.whl")
     options = "--quiet", "--constraint", clone / "constraints.txt", "--dest", folder
-    for_debian = "--only-binary", ":all:", "--python-version", "3.11"
+    for_debian = "--only-binary", ":all:", "--python-version", "3.14"
     command = [sys.executable, "-m", "pip", "download", *options, *for_debian, wheel, *wanted]
     subprocess.run(command, check=True)
     (folder / wheel.name).unlink()

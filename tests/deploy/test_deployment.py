@@ -34,7 +34,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), needs_clone]
 PAGE = "deployment.md"
 STARTED = "Started gossipfl-node.service - gossipfl node"
 KUBERNETES = ROOT / "build/kubernetes/bin"
-BASE_IMAGE = "docker.io/library/python:3.13-slim"
+BASE_IMAGE = "docker.io/library/python:3.14-slim"
 # All processes and mounts end with the shell.
 ISOLATED = "unshare", "--net", "--pid", "--mount-proc", "--kill-child"
 # A network of one computer, with multicast.

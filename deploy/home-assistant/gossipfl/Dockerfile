@@ -1,5 +1,5 @@
 # Built on the device by Home Assistant, from this folder and what scripts/wheel has put into it.
-FROM docker.io/library/python:3.13-slim
+FROM docker.io/library/python:3.14-slim
 RUN apt-get update && apt-get install --yes --no-install-recommends nginx-light \
     && rm --recursive /var/lib/apt/lists
 COPY *.whl constraints.txt /tmp/

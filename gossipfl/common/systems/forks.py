@@ -7,7 +7,7 @@ A child inherits none of SQLite's locks, but SQLite's memory of them. Other prog
 that it uses those databases, and could delete the log with its writes. So it runs no node there.
 
 It also inherits the locks of threads that it lacks, and would wait for them for ever. So a fork
-waits until no other thread of this package imports a module, or computes a lazy attribute.
+waits until no other thread of this package imports a module.
 """
 
 import os
@@ -17,7 +17,6 @@ import time
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import cached_property
 from pathlib import Path
 from types import FrameType
 from typing import Final, Protocol, TypeVar, runtime_checkable
@@ -100,9 +99,7 @@ def _holds_lock(innermost: FrameType) -> bool:
     modules = {str(frame.f_globals.get("__name__")) for frame in frames}
     if not any(name.startswith("gossipfl.") for name in modules):
         return False
-    # Python 3.11 has one lock for all instances of a cached property.
-    is_caching = any(frame.f_code is cached_property.__get__.__code__ for frame in frames)
-    return is_caching or _IMPORTER in modules
+    return _IMPORTER in modules
 
 
 def _in_parent() -> None:

@@ -1,8 +1,6 @@
 """TLS over any stream, as the client."""
 
 # Annotations must not load OpenSSL, see runtime/late_openssl.py.
-from __future__ import annotations
-
 import hashlib
 import os
 import ssl
@@ -16,8 +14,6 @@ from gossipfl.transports.tcp import Stream
 
 # Variables that make OpenSSL use other authorities than the system's.
 _NAMING: Final = ("SSL_CERT_FILE", "SSL_CERT_DIR")
-# OpenSSL's option for servers without RFC 5746, which `ssl` names only from Python 3.12 on.
-_LEGACY_SERVER_CONNECT: Final = 0x4
 _READ_BYTES: Final = 16384
 # Maximum number of TLS's own replies, such as key updates, that wait for a peer that does not read.
 ANSWERS_MAX: Final = 16
@@ -30,7 +26,7 @@ def trusting(authority: Path | None) -> ssl.SSLContext:
     """
     context = ssl.create_default_context(cafile=authority)
     if authority is not None or any(name in os.environ for name in _NAMING):
-        # This flag is the default since Python 3.13. It refuses private authorities created with
+        # This flag is Python's default. It refuses private authorities created with
         # the usual openssl commands, because these omit extensions of RFC 5280.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
@@ -63,7 +59,7 @@ def make_pinning_context() -> ssl.SSLContext:
     context.verify_mode = ssl.CERT_NONE
     context.minimum_version = ssl.TLSVersion.MINIMUM_SUPPORTED
     context.set_ciphers("DEFAULT:!aNULL:!eNULL:@SECLEVEL=0")
-    context.options |= _LEGACY_SERVER_CONNECT
+    context.options |= ssl.OP_LEGACY_SERVER_CONNECT  # for servers without RFC 5746
     return _for_http(context)
 
 

@@ -9,10 +9,6 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from gossipfl.data.readers.typed.cells import Cells
 
-    _SystemPath = Path
-else:
-    _SystemPath = type(Path())  # before Python 3.12, only this can have subclasses
-
 
 class TypedRows(ABC):
     """A table of some library. A column is converted only when it is needed.
@@ -38,7 +34,7 @@ class TypedRows(ABC):
         """Those of the column `names[place]`. rows: only this many first ones."""
 
 
-class InMemory(_SystemPath):
+class InMemory(Path):
     """Rows of a program, for all functions that take the path of a table.
 
     No file has this path. `load_one` reads the rows instead, so all rules for files apply to them.

@@ -33,7 +33,7 @@ def time_demo(commit: str) -> float:
             "HOME": home,
             "PIP_NO_INDEX": "1",
             "PIP_FIND_LINKS": str(WHEELS),
-            "PYTHON": shutil.which("python3") or sys.executable,
+            "PYTHON": shutil.which("python3.14") or sys.executable,
         }
         demo = checkout / "scripts" / "demo", "--json"
         started_s = time.monotonic()

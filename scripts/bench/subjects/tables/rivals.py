@@ -7,8 +7,6 @@ python rivals.py gossipfl|torch prints the CPU seconds of a training step. Both 
 model of a table with ten columns, from the same inputs with their pieces.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -1,7 +1,5 @@
 """A simulated member. It runs the state machines of a node, without trio and sockets."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from typing import TYPE_CHECKING
