@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import attrs
 from attrs.validators import deep_iterable, ge, gt, in_, le, lt, optional
@@ -25,8 +25,6 @@ from gossipfl.protocol.coordinator.fallback import FallbackSettings
 from gossipfl.protocol.gossip.allowance import DAY_MIN, MESSAGE_MIN, Limits
 from gossipfl.protocol.membership.settings import Settings
 from gossipfl.tasks.sensitivity import Sensitivity
-
-T = TypeVar("T")
 
 PRESETS: Final[dict[str, dict[str, float]]] = {
     "local": {
@@ -547,7 +545,7 @@ class NodeConfig(Sensitivity, FormatFields):
         return find_names(self.data, self.machine, is_divided=is_divided)
 
     @cached_property
-    def machines(self) -> Mapping[str, "NodeConfig"]:
+    def machines(self) -> Mapping[str, NodeConfig]:
         """The settings of each machine, as if it were the only one. A single one has `ONLY`."""
         names = self.machine_names
         found = {}
@@ -658,7 +656,7 @@ def load_config(path: Path | None, flags: dict[str, Any], where: str = COMMAND_L
     return _load(build_config, path, flags, where)
 
 
-def load_beside(
+def load_beside[T](
     own: type[T],
     keys: Sequence[str],
     defaults: Mapping[str, Any],
@@ -685,7 +683,7 @@ def load_beside(
     return _load(both, path, flags, COMMAND_LINE)
 
 
-def _load(
+def _load[T](
     build_from: Callable[[dict[str, Any], str], T],
     path: Path | None,
     flags: dict[str, Any],

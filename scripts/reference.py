@@ -144,7 +144,7 @@ def listed(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
 
-def default(field: "attrs.Attribute[object]") -> str:
+def default(field: attrs.Attribute[object]) -> str:
     """The default as in TOML, or an empty text."""
     value = field.default
     if value in (None, ()):
@@ -152,7 +152,7 @@ def default(field: "attrs.Attribute[object]") -> str:
     return f"`{str(value).lower() if isinstance(value, bool) else value}`"
 
 
-def meaning(field: "attrs.Attribute[object]") -> str:
+def meaning(field: attrs.Attribute[object]) -> str:
     """The help text, escaped for a table cell."""
     return escaped(field.metadata["help"])
 

@@ -175,7 +175,7 @@ def refusal(line: str) -> str | None:
         command.make_context(command.name, words, parent=context.parent)
     except click.UsageError as error:
         return error.format_message()
-    except (click.exceptions.Exit, ConfigError):  # of --help; of a file that is not there
+    except click.exceptions.Exit, ConfigError:  # of --help; of a file that is not there
         pass
     return None
 

@@ -3,7 +3,6 @@
 https://flower.ai/docs/framework/ref-api/flwr.serverapp.ServerApp.html
 """
 
-import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -15,6 +14,7 @@ from flwr.serverapp.strategy import Strategy
 
 from gossipfl.adapters.first_arrays import numbered
 from gossipfl.adapters.metrics import named_metrics
+from gossipfl.common.signatures import signature_of
 
 Evaluate = Callable[[int, dict[str, Any]], dict[str, float]]
 
@@ -94,7 +94,7 @@ def _parameters(strategy: Any) -> dict[str, Any]:
 @contextmanager
 def _strategies_that_only_note(found: dict[str, Any]) -> Iterator[None]:
     """In this block, the start of any strategy stores its arguments, and ends the app."""
-    names = list(inspect.signature(Strategy.start).parameters)
+    names = list(signature_of(Strategy.start).parameters)
 
     def start(*arguments: Any, **keywords: Any) -> NoReturn:
         found.update(zip(names, arguments, strict=False), **keywords)

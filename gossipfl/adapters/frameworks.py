@@ -62,7 +62,7 @@ def _difference(manifest: ForeignManifest, source: str, context: NodeContext) ->
     """
     try:
         own = find_named(manifest.framework, source, None, context)
-    except (ConfigError, TrainingFailed):
+    except ConfigError, TrainingFailed:
         return ""
     agreed = manifest.layout.specs
     differences = []

@@ -4,7 +4,7 @@ import math
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy, deepcopy
-from typing import Any, Final, Protocol, TypeVar, runtime_checkable
+from typing import Any, Final, Protocol, runtime_checkable
 
 import msgpack
 import numpy as np
@@ -30,7 +30,6 @@ from gossipfl.errors import GossipFLError, StateError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit, Metric
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
-T = TypeVar("T")
 VERSION: Final = 1
 HEAD_MAX: Final = 16 * 1024  # largest number of bytes in a snapshot, without the arrays
 
@@ -202,7 +201,7 @@ class ForeignLearner:
         found = found if found.samples else NOT_JUDGED
         return evolve(found, metrics=metrics, metrics_left_out=lost)
 
-    def _pooled(self) -> "ForeignLearner":
+    def _pooled(self) -> ForeignLearner:
         """A copy whose running statistics are the mean with those of the neighbours."""
         if not (self.samples and self._evaluated_pool.parts):
             return self
@@ -273,14 +272,14 @@ def read_snapshot(layout: Layout, snapshot: bytes) -> tuple[list[Array], Ties]:
             np.frombuffer(part, array.dtype).reshape(array.shape).copy()
             for part, array in zip(parts, local, strict=True)
         ]
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         raise StateError("snapshot: damaged or of another model; remove it") from None
     if version != VERSION or not is_valid or not all(np.isfinite(array).all() for array in read):
         raise StateError("snapshot: damaged or of another version; remove it")
     return read, ties
 
 
-def guarded(what: str, function: Callable[..., T], *arguments: Any) -> T:
+def guarded[T](what: str, function: Callable[..., T], *arguments: Any) -> T:
     """Call code of the app.
 
     Any exception becomes a TrainingFailed with one line, and ends only this round.

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from gossipfl.adapters.context import MissingSetting, NodeContext
 from gossipfl.common.listing import join
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 
 ANY_NUMBER: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
@@ -46,7 +47,7 @@ def make(factory: Callable[..., Any], context: NodeContext) -> Any:
     name = getattr(factory, "__qualname__", factory)
     needed: list[str] = []
     try:
-        parameters = list(inspect.signature(factory).parameters.values())
+        parameters = list(signature_of(factory).parameters.values())
         needed = [x.name for x in parameters if x.default is x.empty and x.kind not in ANY_NUMBER]
         if not parameters or parameters[0].default is not inspect.Parameter.empty:
             return factory()

@@ -3,14 +3,13 @@
 import math
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from attrs import evolve
 
 from gossipfl.errors import TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Metric
 
-T = TypeVar("T")
 METRICS_MAX: Final = 32
 NAME_MAX: Final = 64
 VALUE_MAX: Final = 1e30  # weighted sums stay finite
@@ -31,7 +30,7 @@ def count(value: Any) -> int:
     """A number of rows. Raises TrainingFailed."""
     try:
         rows = int(value)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         rows = -1
     if rows < 0 or rows != value:
         raise TrainingFailed(f"{value!r:.80} is not a number of rows; return num-examples")
@@ -167,8 +166,8 @@ def _find(
     return metrics[min(names, key=rank)] if names else None
 
 
-def _number(value: Any, otherwise: T) -> float | T:
+def _number[T](value: Any, otherwise: T) -> float | T:
     try:
         return float(value)
-    except (TypeError, ValueError, OverflowError, RuntimeError):  # the last is PyTorch's
+    except TypeError, ValueError, OverflowError, RuntimeError:  # the last is PyTorch's
         return otherwise

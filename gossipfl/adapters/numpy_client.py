@@ -4,7 +4,6 @@ Flower is not needed.
 https://flower.ai/docs/framework/ref-api/flwr.client.NumPyClient.html
 """
 
-import inspect
 from typing import Any
 
 from gossipfl.adapters.context import NodeContext, RunConfig
@@ -13,6 +12,7 @@ from gossipfl.adapters.learner import Trained
 from gossipfl.adapters.loading import make
 from gossipfl.adapters.metrics import count, evaluation, loss_in
 from gossipfl.cluster.arrays import Array
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation
 
@@ -42,7 +42,7 @@ class NumPyModel:
         """
         if callable(get := getattr(self._client, "get_parameters", None)):
             # Before Flower 1.0, it had no argument.
-            arrays = get({}) if inspect.signature(get).parameters else get()
+            arrays = get({}) if signature_of(get).parameters else get()
             if len(arrays):
                 return numbered(arrays)
         kept = filter(None, map(model_arrays, getattr(self._client, "__dict__", {}).values()))

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.first_arrays import named_arrays
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 
 # Names such as load_model or create_initial_parameters. Other functions of the app are not called.
@@ -77,7 +78,7 @@ def _make(maker: Callable[..., Any], context: NodeContext) -> dict[str, Any] | N
     try:
         needed = [
             parameter.name
-            for parameter in inspect.signature(maker).parameters.values()
+            for parameter in signature_of(maker).parameters.values()
             if parameter.default is parameter.empty
             and parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
         ]

@@ -95,7 +95,7 @@ def _places(module: str) -> list[str]:
     add_current_directory()
     try:
         spec = importlib.util.find_spec(module) if module else None
-    except (ValueError, ImportError):  # __main__ has no spec
+    except ValueError, ImportError:  # __main__ has no spec
         return []
     if spec is None:
         return []

@@ -30,7 +30,7 @@ class Server:
     def __init__(self, source: str, run_config: Settings, given: Settings) -> None:
         try:
             self._tree = ast.parse(source)
-        except (SyntaxError, ValueError, RecursionError):
+        except SyntaxError, ValueError, RecursionError:
             self._tree = ast.parse("")
         self._keywords = [x for x in ast.walk(self._tree) if isinstance(x, ast.keyword)]
         self._run_config = run_config

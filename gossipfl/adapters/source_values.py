@@ -57,7 +57,7 @@ class SourceValues:
         self._open.add(node)
         try:
             return self._compute(node)
-        except (ArithmeticError, TypeError, ValueError):
+        except ArithmeticError, TypeError, ValueError:
             return None
         finally:
             self._open.remove(node)

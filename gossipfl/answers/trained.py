@@ -128,7 +128,7 @@ class UsableModel(ABC):
         return found
 
     @cached_property
-    def lines(self) -> "Lines | None":
+    def lines(self) -> Lines | None:
         """The straight lines that go on beyond the known readings, if there are any."""
         experience = self.experience
         if experience is None or experience.slopes is None or experience.extent is None:
@@ -236,7 +236,7 @@ class UsableModel(ABC):
         """Whether the model is the initial one, without any training."""
 
     @abstractmethod
-    def integers(self) -> "IntegerModel":
+    def integers(self) -> IntegerModel:
         """The same model in 8-bit integers. Raises ConfigError unless it was trained for that."""
 
     @property
@@ -321,7 +321,7 @@ class TrainedModel(UsableModel):
     state: TaskState | None = None
     temperature: float = 1.0
     shared: Float32Array | None = None
-    stands_for: "TrainedModel | None" = None
+    stands_for: TrainedModel | None = None
     experience: Experience | None = None
     is_local: bool = False
     extends: Manifest | None = None
@@ -332,7 +332,7 @@ class TrainedModel(UsableModel):
         _check("parameters", self.parameters, self.manifest.model().parameters)
         self._check_scale()
 
-    def with_own(self, parameters: Float32Array, temperature: float = 1.0) -> "TrainedModel":
+    def with_own(self, parameters: Float32Array, temperature: float = 1.0) -> TrainedModel:
         """A device's own model, which is built on this shared one. It can be wider.
 
         Raises ValueError if the parameters suit no width.
@@ -346,7 +346,7 @@ class TrainedModel(UsableModel):
             lasting=None,
         )
 
-    def faded(self) -> "TrainedModel":
+    def faded(self) -> TrainedModel:
         """The model with only that part of its correction that lasts. Raises ValueError."""
         if self.lasting is None:
             return self
@@ -402,7 +402,7 @@ class TrainedModel(UsableModel):
         """Whether this is an own model, and its files hold the shared one too."""
         return self.shared is not None or (self.is_local and self.stands_for is not None)
 
-    def as_shared(self) -> "TrainedModel":
+    def as_shared(self) -> TrainedModel:
         """The cluster's model on which this one is built, or else this one. Raises StateError."""
         if self.stands_for is not None:
             return attrs.evolve(self.stands_for, known=self.known, state=self.state)
@@ -429,7 +429,7 @@ class TrainedModel(UsableModel):
             return True
         return self.shared is not None and self.manifest.promises_privacy
 
-    def unprotected(self) -> "TrainedModel":
+    def unprotected(self) -> TrainedModel:
         """The model that `folded` keeps, even if it reveals rows."""
         if not self.reveals_rows:
             return self
@@ -470,7 +470,7 @@ class TrainedModel(UsableModel):
         scale = () if is_local(self.manifest.standardise) else self._packed_scale()
         return Start.of(self.parameters, scale)
 
-    def integers(self) -> "IntegerModel":
+    def integers(self) -> IntegerModel:
         from gossipfl.learning.int8.conversion import to_int8
 
         if self.stands_for is not None and self.manifest.quantise == "none":
@@ -555,7 +555,7 @@ class IntegerModel(UsableModel):
     MARK = b"gossipfl int8 1\n"
 
     manifest: Manifest
-    network: "Int8Model"
+    network: Int8Model
     scale: Scale | None
     known: KnownFormat = NOTHING_KNOWN
     state: TaskState | None = None
@@ -579,7 +579,7 @@ class IntegerModel(UsableModel):
             if not name.startswith(("multipliers", "shifts"))
         )
 
-    def integers(self) -> "IntegerModel":
+    def integers(self) -> IntegerModel:
         return self
 
     @property
@@ -646,7 +646,7 @@ def decode_model_file(
         return model if shared is None else _with_shared(model, shared)
     except PluginError:  # it says what to install
         raise
-    except (ValueError, TypeError, Untrusted, ConfigError):
+    except ValueError, TypeError, Untrusted, ConfigError:
         raise StateError("the model file is of another version; make it anew") from None
 
 

@@ -5,7 +5,6 @@ scales. So it cannot be exchanged, unlike the result of carrying.py, but no prot
 """
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 import numpy as np
 from attrs import evolve
@@ -19,8 +18,6 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
 from gossipfl.errors import ConfigError
-
-T = TypeVar("T")
 
 
 def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
@@ -98,7 +95,7 @@ def _translate_scale(model: TrainedModel, new: Manifest, places: IndexArray) -> 
     return Scale(mean=mean.astype(np.float32), inverse_deviation=np.array(inverse, np.float32))
 
 
-def _take(values: Sequence[T], places: IndexArray, absent: T) -> list[T]:
+def _take[T](values: Sequence[T], places: IndexArray, absent: T) -> list[T]:
     """The rows of a window can share their values."""
     if not values:
         return []

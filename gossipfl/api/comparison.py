@@ -155,7 +155,7 @@ def _describe(part: Any) -> str:
         settings.append(getattr(part, "__dict__", part))
     try:
         code = inspect.getsource(inspect.getmodule(kind) or kind)
-    except (OSError, TypeError):
+    except OSError, TypeError:
         raise ConfigError(
             f"resume notices changes of {name_of(part)} only if it is in a file: write it to one "
             "and import it"

@@ -10,7 +10,7 @@ from datetime import datetime
 from functools import cache, partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
 import attrs
 import trio
@@ -72,7 +72,6 @@ FIRST_UNWAITED_S: Final = 1.0
 UNTRAINED_MODEL: Final = "the model has learnt nothing yet: call `wait(1)` first"
 
 Time = datetime | float | str | None
-T = TypeVar("T")
 
 
 def _check_blocking() -> None:
@@ -94,7 +93,7 @@ def _log_joining(sentence: str) -> None:
     logging.getLogger("gossipfl").log(level, sentence)
 
 
-def _run_aside(function: Callable[[], T]) -> T:
+def _run_aside[T](function: Callable[[], T]) -> T:
     """For one that runs trio. In the main thread, that would take the program's signals."""
     from concurrent.futures import ThreadPoolExecutor
 
@@ -635,5 +634,5 @@ class Node:
         try:
             query = partial(agent.answers()[what], **more)
             return trio.from_thread.run(answer_with, query, trio_token=token)
-        except (trio.RunFinishedError, trio.Cancelled):
+        except trio.RunFinishedError, trio.Cancelled:
             raise StateError("this node has just stopped: start it again") from None

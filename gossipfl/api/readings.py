@@ -71,7 +71,7 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
 
     try:
         rows = np.asarray(numbers, np.float64)  # float32 would round counters before their offset
-    except (TypeError, ValueError):  # a path, or readings by name
+    except TypeError, ValueError:  # a path, or readings by name
         return readings
     if base is None:
         raise StateError(f"{NO_POSITIONS}. Pass readings by name, or wait for the cluster's model")

@@ -9,6 +9,7 @@ from pkgutil import resolve_name
 from typing import Any, Final
 
 from gossipfl.common.options import Field, options_of, with_keywords
+from gossipfl.common.signatures import signature_of
 
 _MODEL: Final = "gossipfl.tasks.spec:ModelSpec"
 _TRAIN: Final = "gossipfl.offline_training.spec:TrainSpec"
@@ -49,7 +50,7 @@ def show_options(name: str, public: Any) -> None:
     if name not in SPECS or _HEADING in (public.__doc__ or ""):
         return
     options = further_options(name, public)
-    signature = inspect.signature(public)
+    signature = signature_of(public)
     *named, rest = signature.parameters.values()
     lines = [inspect.cleandoc(public.__doc__ or ""), "", _HEADING]
     for key, field in options.items():

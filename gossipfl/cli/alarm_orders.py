@@ -104,7 +104,7 @@ def parse_start(text: str, now_s: float) -> float:
         now = datetime.fromtimestamp(now_s // 60 * 60)
         then = datetime.combine(now, datetime.strptime(text, "%H:%M").time())
         return (then + timedelta(days=then < now)).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ConfigError(f"{text[:40]!r} is no time: write 08:00 or '2027-01-12 08:00'") from None
 
 

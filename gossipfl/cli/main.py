@@ -133,7 +133,7 @@ def main() -> None:
         error.show(shown)
         click.echo(_hide_invitations(shown.getvalue()), nl=False, err=True)
         sys.exit(error.exit_code)
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         sys.exit(130)
     except GossipFLError as error:
         _exit_with(error)

@@ -78,7 +78,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
         _check_names(lacking, NAME_MAX)
         _check_ranges(ranges)
         columns = decode_offer(offer).columns[:NAMES_MAX]
-    except (CryptoError, ValueError, TypeError, msgpack.UnpackException):
+    except CryptoError, ValueError, TypeError, msgpack.UnpackException:
         raise RemoteProtocolError("sent a malformed list of classes and columns") from None
     return Additions(classes=classes, columns=columns, lacking=lacking, texts=texts, ranges=ranges)
 

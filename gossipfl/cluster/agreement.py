@@ -48,7 +48,7 @@ _NAME: Final = re.compile(r"[0-9A-Za-z][0-9A-Za-z._-]{0,62}")
 Check = Any  # attrs types a validator as a callable of Any
 
 
-def _check_name(_: object, attribute: "attrs.Attribute[str]", value: object) -> None:
+def _check_name(_: object, attribute: attrs.Attribute[str], value: object) -> None:
     if not isinstance(value, str) or not _NAME.fullmatch(value):
         raise ConfigError(
             f"{attribute.name} is 1 to 63 letters (a to z, A to Z), digits, dots, hyphens or "
@@ -56,7 +56,7 @@ def _check_name(_: object, attribute: "attrs.Attribute[str]", value: object) -> 
         )
 
 
-def check_share(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
+def check_share(_: object, attribute: attrs.Attribute[float], value: float) -> None:
     if not 0 < value <= 1:
         raise ConfigError(f"{attribute.name} is above 0 and at most 1, not {value!r}")
 
@@ -64,7 +64,7 @@ def check_share(_: object, attribute: "attrs.Attribute[float]", value: float) ->
 def one_of(*allowed: str | int) -> Check:
     """An attrs validator for these values. It raises ConfigError."""
 
-    def check(_: object, attribute: "attrs.Attribute[str | int]", value: object) -> None:
+    def check(_: object, attribute: attrs.Attribute[str | int], value: object) -> None:
         if value not in allowed:
             raise ConfigError(
                 f"{attribute.name} is {' or '.join(map(str, allowed))}, not {value!r}"
@@ -78,14 +78,14 @@ def id_of_body(body: bytes) -> bytes:
     return hashlib.blake2b(body, digest_size=ID_BYTES).digest()
 
 
-def _check_trust(agreement: "Agreement", _: object, trust: str) -> None:
+def _check_trust(agreement: Agreement, _: object, trust: str) -> None:
     if trust == "open" and agreement.scheme != "anchored":
         raise ConfigError(
             'trust "open" needs the scheme "anchored": plain gossip has no protection'
         )
 
 
-def _check_codec(agreement: "Agreement", _: object, name: str) -> None:
+def _check_codec(agreement: Agreement, _: object, name: str) -> None:
     is_valid = is_full_name(name) or is_shared_name(name)
     if name and not (is_valid and agreement.scheme == "anchored"):
         raise ConfigError(
@@ -334,9 +334,7 @@ class Agreement(ABC):
     def _first_anchor(self) -> Initial:
         return self.initial if self.has_long_vector else self.initial()
 
-    def make_robust_mixing(
-        self, seed: int, learner: Learner | None = None
-    ) -> "RobustMixing | None":
+    def make_robust_mixing(self, seed: int, learner: Learner | None = None) -> RobustMixing | None:
         """A node's protection against hostile neighbours, or None in closed clusters.
 
         seed: a private random seed, so that neighbours cannot know what the node does not observe.

@@ -250,7 +250,7 @@ def open_definition(signed: bytes, authority: bytes) -> Definition:
         pairs = msgpack.unpackb(body[NUMBER_BYTES:], object_pairs_hook=tuple)
         tasks = dict(pairs) if isinstance(pairs, tuple) else {}
         header = _read_header(pairs[0][1]) if 0 < len(tasks) < len(pairs) else Header()
-    except (ValueError, TypeError, ConfigError):
+    except ValueError, TypeError, ConfigError:
         tasks = {}
     if not (number and _are_tasks(tasks)):
         raise Untrusted("the definition is damaged or of another version: ask for a new one")

@@ -57,7 +57,7 @@ class Lineage:
         for edition in (self.edition, *self.earlier):
             check_edition(edition)
 
-    def overrules(self, other: "Lineage") -> bool:
+    def overrules(self, other: Lineage) -> bool:
         """Whether this definition replaces the other one, although its signer did not know it."""
         if not self.earlier or other.edition in self.earlier:
             return False
@@ -75,7 +75,7 @@ def unseal_choices(authority: Authority, sealed: bytes) -> bytes:
     """The content of `choices.json`. Empty if the signer had no such file, or it was too long."""
     try:
         return bytes(SealedBox(PrivateKey(authority.box_key.secret)).decrypt(sealed))
-    except (CryptoError, TypeError):
+    except CryptoError, TypeError:
         return b""
 
 

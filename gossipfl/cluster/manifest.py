@@ -365,7 +365,7 @@ class Manifest(Agreement):
             return ExampleScale(basis, self.schema.input_scale)
         return UnitRows(basis) if self.standardise == ROW else basis
 
-    def with_layers(self, layers: tuple[Layer, ...], start: Start | None) -> "Manifest":
+    def with_layers(self, layers: tuple[Layer, ...], start: Start | None) -> Manifest:
         """That of a device's own model. The last ones are kept, as each lesson needs them again."""
         manifest = self._with_layers.get(layers)
         if manifest is None or manifest.start != start:
@@ -376,7 +376,7 @@ class Manifest(Agreement):
         return manifest
 
     @cached_property
-    def _with_layers(self) -> dict[tuple[Layer, ...], "Manifest"]:
+    def _with_layers(self) -> dict[tuple[Layer, ...], Manifest]:
         return {}
 
     def pieces(self) -> Pieces:
@@ -483,7 +483,7 @@ def decode_manifest(body: bytes) -> Agreement:
         manifest: Agreement = _READER.read(kind, read_continual(plain))
         if manifest.body == body:
             return manifest
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         pass  # type and attribute errors come from a body that is not a map
     if lacking:
         raise Untrusted(

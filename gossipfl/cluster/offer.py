@@ -101,7 +101,7 @@ def decode_offer(packed: bytes, *, is_machine: bool = False) -> Outline:
             is_bare=is_bare,
             hides_keys=more[3:4] == [True],
         )
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         raise RemoteProtocolError("sent a malformed list of columns") from None
 
 

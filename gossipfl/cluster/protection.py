@@ -127,7 +127,7 @@ class Protection:
         """The keys of `PROMISES` that apply."""
         return self.measures | {PER_DAY} if self.privacy.has_days else self.measures
 
-    def lost_in(self, other: "Protection") -> str:
+    def lost_in(self, other: Protection) -> str:
         """How the other one protects rows less, such as "no secure aggregation", or ""."""
         if lost := self.measures - other.measures:
             return "no " + " and no ".join(MEASURES[name] for name in sorted(lost))

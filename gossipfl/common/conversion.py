@@ -7,14 +7,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cached_property, partial
 from operator import eq
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, Literal, get_args, get_origin
 
 import attrs
 
 if TYPE_CHECKING:
     from cattrs import Converter
 
-T = TypeVar("T")
 Convert = Callable[[Any], Any]
 _SCALARS: Final = frozenset((str, bytes, int, float, bool))
 
@@ -41,7 +40,7 @@ class Reader:
     def __init__(self, special: Mapping[Any, Convert]) -> None:
         self._special = {bool: bool, **special}  # cattrs would use the function of int
 
-    def read(self, kind: type[T], value: object) -> T:
+    def read[T](self, kind: type[T], value: object) -> T:
         """Return the value as an instance of `kind`. Raises InvalidValue for the first mistake."""
         converter = self.converter
         try:
@@ -50,7 +49,7 @@ class Reader:
             raise _first_mistake(error) from error
 
     @cached_property
-    def converter(self) -> "Converter":
+    def converter(self) -> Converter:
         from cattrs import Converter  # many commands read nothing
 
         converter = Converter()
@@ -64,7 +63,7 @@ class Reader:
                 converter.register_structure_hook_func(partial(eq, kind), hook)
         return converter
 
-    def _record_hook(self, converter: "Converter", kind: Any) -> Callable[[Any, Any], Any]:
+    def _record_hook(self, converter: Converter, kind: Any) -> Callable[[Any, Any], Any]:
         structure = converter.gen_structure_attrs_fromdict(kind)
 
         def read_record(value: object, _: object) -> object:

@@ -5,7 +5,7 @@ from contextlib import suppress
 from enum import StrEnum
 from functools import cached_property
 from types import NoneType, UnionType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, get_args, get_origin
 
 import attrs
 
@@ -14,7 +14,6 @@ from gossipfl.common.conversion import InvalidValue, Reader
 if TYPE_CHECKING:
     from cattrs import Converter
 
-T = TypeVar("T")
 # Metadata of fields. INLINE: the keys of the field's record are keys of its parent, and None has no
 # keys. OMIT_NONE: None has no key instead of the value null.
 INLINE: Final = {"json": "inline"}
@@ -42,7 +41,7 @@ def to_json(value: object) -> Any:
     return found
 
 
-def from_json(kind: type[T], value: object) -> T:
+def from_json[T](kind: type[T], value: object) -> T:
     """The value as an instance of `kind`, which can also be `list[X]` or another annotation.
 
     A missing key gets the default of its field, and an unknown key is ignored. So the writer can
@@ -59,7 +58,7 @@ class _JsonReader(Reader):
     """Also reads inline records and unions, and converts no value to another type."""
 
     @cached_property
-    def converter(self) -> "Converter":
+    def converter(self) -> Converter:
         converter = super().converter
         for kind in _SCALARS:
             converter.register_structure_hook(kind, _read_scalar)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from types import NoneType, UnionType
-from typing import Any, Final, Literal, TypeVar, Union, get_args, get_origin
+from typing import Any, Final, Literal, Union, get_args, get_origin
 
 import attrs
 
@@ -18,7 +18,6 @@ from gossipfl.common.suggestion import find_closest
 from gossipfl.common.toml import pairs_of, setting
 from gossipfl.errors import OptionError
 
-T = TypeVar("T")
 Field = Any  # attrs.Attribute of any type
 Pairs = tuple[tuple[str, str], ...]
 PARTS: Final = "parts"
@@ -91,12 +90,12 @@ def switch(help: str) -> Any:
     return setting(False, help, is_switch=True)
 
 
-def part(kind: type[T]) -> T:
+def part[T](kind: type[T]) -> T:
     """A field that holds another class of settings."""
     return attrs.field(factory=kind, metadata={PARTS: kind})
 
 
-def parts(*kinds: type[T]) -> tuple[T, ...]:
+def parts[T](*kinds: type[T]) -> tuple[T, ...]:
     """A field that holds one instance of each of these classes of settings."""
     return attrs.field(factory=lambda: tuple(kind() for kind in kinds), metadata={PARTS: kinds})
 
@@ -147,7 +146,7 @@ def values_of(settings: Any) -> Iterator[tuple[Field, Any]]:
             yield field, value
 
 
-def read_options(kind: type[T], given: Mapping[str, Any]) -> T:
+def read_options[T](kind: type[T], given: Mapping[str, Any]) -> T:
     """An instance from options by name. None and empty lists stand for options that are not given.
 
     Values can be text. One value stands for a list of one, and a mapping for a list of NAME=VALUE.
@@ -216,7 +215,7 @@ def _value(annotation: Any, given: Any) -> Any:
         raise ValueError(f"{text[:40]!r} is not a {'whole ' * (kind is int)}number") from None
 
 
-def _instance(kind: type[T], values: Mapping[str, Any]) -> T:
+def _instance[T](kind: type[T], values: Mapping[str, Any]) -> T:
     arguments: dict[str, Any] = {}
     for field in attrs.fields(kind):  # type: ignore[arg-type]
         inner = field.metadata.get(PARTS)

@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import cache
 from pkgutil import resolve_name
 from types import FrameType
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from attrs import frozen
 
@@ -24,7 +24,6 @@ from gossipfl.errors import ConfigError
 if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
-T = TypeVar("T")
 # How an owner selects a plug-in: its name, FILE.py:Class, or the class.
 Given = str | type
 # NAME or PACKAGE/NAME. Messages repeat the package in a command, so it has no special characters.
@@ -42,7 +41,7 @@ class NotInstalled(PluginError):
 
 
 @frozen
-class Plugin(Generic[T]):
+class Plugin[T]:
     """A class that was loaded, and the errors that name it.
 
     title: such as "the rule lab/clipped".  is_own: whether it was given as a file or a class.
@@ -89,7 +88,7 @@ def _defined_at(kind: type) -> str:
 
 
 @frozen
-class Registry(Generic[T]):
+class Registry[T]:
     """The classes of one kind. A built-in name always means the built-in class.
 
     kind: what messages call one of them.  group: of the entry points.
@@ -165,7 +164,7 @@ class Registry(Generic[T]):
         package, entry = self._entry(name)
         return f"{package}/{entry.name}"
 
-    def _entry(self, name: str) -> "tuple[str, EntryPoint]":
+    def _entry(self, name: str) -> tuple[str, EntryPoint]:
         """The package that offers a name, and its entry point."""
         parts = _NAME.fullmatch(name)
         if parts is None or parts[2] in self.built_in:
@@ -195,7 +194,7 @@ class Registry(Generic[T]):
 
 
 @cache
-def _installed(group: str) -> "dict[str, dict[str, EntryPoint]]":
+def _installed(group: str) -> dict[str, dict[str, EntryPoint]]:
     """The entry points of a group, by their name and their package's normalised name (PEP 503)."""
     from importlib.metadata import entry_points  # slow, and a node without plug-ins needs none
 
@@ -205,7 +204,7 @@ def _installed(group: str) -> "dict[str, dict[str, EntryPoint]]":
     return found
 
 
-def _package(entry: "EntryPoint") -> str:
+def _package(entry: EntryPoint) -> str:
     return re.sub(r"[-_.]+", "-", entry.dist.name if entry.dist else "").lower()
 
 

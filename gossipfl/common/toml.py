@@ -4,7 +4,7 @@ import math
 import re
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import attrs
 
@@ -17,7 +17,6 @@ from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 
 FILE_BYTES_MAX: Final = 1024 * 1024
-T = TypeVar("T")
 
 
 def setting(default: Any, help: str, *validators: Any, **details: Any) -> Any:
@@ -42,7 +41,7 @@ def read_toml(path: Path) -> dict[str, Any]:
         raise ConfigError(f"{path} is not valid TOML: {error}") from None
 
 
-def build(kind: type[T], settings: dict[str, Any], where: str) -> T:
+def build[T](kind: type[T], settings: dict[str, Any], where: str) -> T:
     """The attrs class `kind` from plain values; `where` is named in errors. Raises ConfigError."""
     known = [field.name for field in attrs.fields(kind)]  # type: ignore[arg-type]
     check_keys(settings, known, where)

@@ -108,16 +108,16 @@ class Dataset:
             return np.asarray(self.targets[:, None] == np.arange(outputs), np.float64)
         return self.targets.astype(np.float64)
 
-    def take(self, rows: IndexArray) -> "Dataset":
+    def take(self, rows: IndexArray) -> Dataset:
         """A copy of the given rows."""
         parts = {name: getattr(self, name) for name in ("features", "targets", *_OF_ROWS)}
         return attrs.evolve(self, **{name: x[rows] for name, x in parts.items() if x is not None})
 
-    def newest(self, count: int) -> "Dataset":
+    def newest(self, count: int) -> Dataset:
         """A copy of the last rows."""
         return self.take(np.arange(max(0, len(self) - count), len(self)))
 
-    def with_features(self, features: NDArray[np.float32], columns: tuple[str, ...]) -> "Dataset":
+    def with_features(self, features: NDArray[np.float32], columns: tuple[str, ...]) -> Dataset:
         """The same rows after a transform of the features."""
         return attrs.evolve(self, features=features, columns=columns)
 

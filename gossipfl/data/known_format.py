@@ -99,7 +99,7 @@ class KnownFormat:
         default=(), validator=max_len(NAMES_MAX)
     )
 
-    def then(self, later: "KnownFormat") -> "KnownFormat":
+    def then(self, later: KnownFormat) -> KnownFormat:
         """These facts, and those that only a later file has shown."""
         shown = {(each.separator, each.names) for each in later.headers}
         headers = [each for each in self.headers if (each.separator, each.names) not in shown]
@@ -130,7 +130,7 @@ def decode_known(packed: bytes) -> KnownFormat:
     """The reverse of `encode`, without facts that only later releases know. Raises ValueError."""
     try:
         return _READER.read(KnownFormat, msgpack.unpackb(packed))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ValueError("not a known format") from None
 
 

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -18,10 +17,8 @@ from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
 
-T = TypeVar("T")
 
-
-def read_matched(
+def read_matched[T](
     read: Callable[[FileFormat], T],
     path: Path,
     schema: Schema,
@@ -50,7 +47,7 @@ def read_matched(
         raise
 
 
-def _read_renamed(
+def _read_renamed[T](
     read: Callable[[FileFormat], T],
     path: Path,
     schema: Schema,

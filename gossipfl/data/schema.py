@@ -371,13 +371,13 @@ class Schema:
         """Number of features that have a scale of their own. The rows of a window share theirs."""
         return self.inputs if self.extractor else self.width
 
-    def readable(self, texts: tuple[str, ...]) -> "Schema":
+    def readable(self, texts: tuple[str, ...]) -> Schema:
         """The schema that a device with these texts shows to its owner. It reads the same rows."""
         if not texts:
             return self
         return attrs.evolve(self, recipe=[rule.with_plain_texts(texts) for rule in self.recipe])
 
-    def without_extractor(self) -> "Schema":
+    def without_extractor(self) -> Schema:
         """The schema whose examples are the readings of the same windows."""
         return attrs.evolve(self, front_end=None, input_scale=()) if self.extractor else self
 

@@ -80,11 +80,11 @@ class Column:
         """The unit of the numbers, also if only the name has it, or ""."""
         return self.unit or ("s" if self.kind == "times" else unit_of_name(self.name))
 
-    def take(self, rows: Rows | slice) -> "Column":
+    def take(self, rows: Rows | slice) -> Column:
         added = None if self.added is None else self.added[rows]
         return attrs.evolve(self, values=self.values[rows], added=added)
 
-    def trimmed(self) -> "Column":
+    def trimmed(self) -> Column:
         """The column without unused words, and without the remarks about its cells."""
         if self.kind != "words":
             return attrs.evolve(self, odd=0, example="")
@@ -165,11 +165,11 @@ class Table:
         """If several columns have the same name, the first one counts."""
         return {column.name: column for column in reversed(self.columns)}
 
-    def take(self, rows: Rows | slice) -> "Table":
+    def take(self, rows: Rows | slice) -> Table:
         columns = tuple(column.take(rows) for column in self.columns)
         return attrs.evolve(self, columns=columns, lines=self.lines[rows])
 
-    def replaced(self, columns: Iterable[Column], *notes: str) -> "Table":
+    def replaced(self, columns: Iterable[Column], *notes: str) -> Table:
         """The same rows with other columns and additional notes."""
         return attrs.evolve(self, columns=tuple(columns), notes=(*self.notes, *notes))
 

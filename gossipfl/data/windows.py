@@ -2,7 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import attrs
 import numpy as np
@@ -12,7 +12,6 @@ from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.errors import ConfigError
 
 Targets = IndexArray | Float64Array
-T = TypeVar("T")
 
 IntValidator = Callable[[object, "attrs.Attribute[int]", int], None]
 
@@ -22,7 +21,7 @@ RATE_MAX_HZ = 100_000_000
 
 
 def _from(low: int) -> IntValidator:
-    def check(_: object, attribute: "attrs.Attribute[int]", value: int) -> None:
+    def check(_: object, attribute: attrs.Attribute[int], value: int) -> None:
         if type(value) is not int or not low <= value <= LENGTH_MAX:
             raise ConfigError(f"{attribute.name} is {low} to {LENGTH_MAX} rows, not {value!r}")
 
@@ -70,7 +69,7 @@ class Windowing:
         """Examples at least this far apart share no row."""
         return -(-self.rows // self.stride)
 
-    def scaled(self, speed: float) -> "Windowing":
+    def scaled(self, speed: float) -> Windowing:
         """The windows of the same duration in a table with `speed` times as many rows a second."""
         length, stride, horizon = (
             round(speed * n) for n in (self.length, self.stride, self.horizon)
@@ -130,7 +129,7 @@ class Windowing:
         found = [np.bincount(w[w >= 0], minlength=1).argmax() for w in windows]
         return np.array(found, np.int64), np.asarray((windows >= 0).any(axis=1))
 
-    def roll(self, rows: Iterable[tuple[T, list[float]]]) -> Iterator[tuple[T, list[float]]]:
+    def roll[T](self, rows: Iterable[tuple[T, list[float]]]) -> Iterator[tuple[T, list[float]]]:
         """(last row, features) of each window, as soon as that row arrives.
 
         rows: any description of a row, and its features. Windows do not wait for future targets.

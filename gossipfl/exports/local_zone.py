@@ -21,7 +21,7 @@ def local_zone() -> str | None:
     name = name.lstrip(":").strip().rpartition("zoneinfo/")[2].removeprefix("posix/") or "UTC"
     try:
         return ZoneInfo(name).key
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         return None
 
 

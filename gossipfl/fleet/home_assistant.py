@@ -166,7 +166,7 @@ def state_topic_in(description: bytes) -> str | None:
     """The topic `state` of the node that has written a description. None if it has no valid one."""
     try:
         found = json.loads(description)["state_topic"]
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return None
     return found if isinstance(found, str) else None
 
@@ -176,7 +176,7 @@ def entities_in(description: bytes) -> dict[str, str]:
     try:
         entities = json.loads(description)["components"].items()
         found = {key: entity["platform"] for key, entity in entities if "unique_id" in entity}
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return {}
     return {key: kind for key, kind in found.items() if isinstance(kind, str)}
 

@@ -257,5 +257,5 @@ def _time(value: float) -> float:
 def _malformed() -> Iterator[None]:
     try:
         yield
-    except (ValueError, TypeError, KeyError, OverflowError, msgpack.UnpackException):
+    except ValueError, TypeError, KeyError, OverflowError, msgpack.UnpackException:
         raise RemoteProtocolError("sent a malformed report about its machines") from None

@@ -531,7 +531,7 @@ class Roster:
                 predictions = self._predictions_in(vitals)
                 self._devices[id] = Device(*known, codes, vitals, trend, predictions=predictions)
                 self.note_report(id, decode_report(report))
-        except (ValueError, TypeError, RemoteProtocolError, msgpack.UnpackException):
+        except ValueError, TypeError, RemoteProtocolError, msgpack.UnpackException:
             return
 
 

@@ -4,8 +4,6 @@ A new field needs a default, because a command also reads the nodes of the last 
 imports this module only when it is asked for its status.
 """
 
-from typing import Generic, TypeVar
-
 from attrs import Factory, field, frozen
 
 from gossipfl.common.conditions.language import Pause
@@ -18,8 +16,6 @@ from gossipfl.learning.quality import Basis, is_useless
 from gossipfl.learning.verdicts import Gain, Growth
 from gossipfl.tasks.live.predictions import Fault, Prediction
 from gossipfl.transports.base import Traffic
-
-T = TypeVar("T")
 
 
 @frozen
@@ -155,7 +151,7 @@ class Problem:
 
 
 @frozen
-class Entry(Generic[T]):
+class Entry[T]:
     """machine: only if the device has several.  row_s: Unix time of a prediction's row."""
 
     value: T = field(metadata=INLINE)

@@ -149,5 +149,5 @@ class Timeline:
                 curve.interrupt()
                 self.curves[name] = curve
             self.marks.extend(Mark(*each) for each in marks)
-        except (ValueError, TypeError, msgpack.UnpackException):
+        except ValueError, TypeError, msgpack.UnpackException:
             return

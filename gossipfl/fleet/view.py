@@ -40,7 +40,7 @@ class AlarmRecord:
     gaps: tuple[tuple[float, float], ...] = ()
     unread_s: float | None = None
 
-    def without_readings(self) -> "AlarmRecord":
+    def without_readings(self) -> AlarmRecord:
         return evolve(self, value=None, value_s=None, extreme=None, extreme_s=None)
 
 

@@ -167,11 +167,11 @@ class Vitals:
     group: str | None = None
     waits_for: tuple[tuple[str, str], ...] = ()
 
-    def without_silences(self) -> "Vitals":
+    def without_silences(self) -> Vitals:
         """Without the values that show when rows arrive, for members that are not viewers."""
         return evolve(self, troubles=self.troubles & ~SILENCES, reading_s=None, silent_s=None)
 
-    def without_rows(self) -> "Vitals":
+    def without_rows(self) -> Vitals:
         """Only values that do not depend on the node's rows, for private clusters."""
         public = {name: getattr(self, name) for name in _WITHOUT_ROWS}
         shown = Trouble.DISK | Trouble.CLOCK | Trouble.GROUP | Trouble.TWIN | Trouble.CHIP

@@ -40,8 +40,8 @@ class Job:
     sources: Mapping[str, Source] = field(factory=dict)
     rows: Mapping[str, TrainingRows] = field(factory=dict)
     learner: Learner | None = None
-    coordinator: "Coordinator | None" = None
-    recorders: Mapping[str, "Recorder"] = field(factory=dict)
+    coordinator: Coordinator | None = None
+    recorders: Mapping[str, Recorder] = field(factory=dict)
     machines: tuple[str, ...] = field()
     task: LiveTask = field()
 
@@ -64,7 +64,7 @@ class Job:
         return next(iter(self.sources.values()), None)
 
     @property
-    def recorder(self) -> "Recorder | None":
+    def recorder(self) -> Recorder | None:
         """That of the first machine."""
         return next(iter(self.recorders.values()), None)
 
@@ -73,7 +73,7 @@ class Job:
         """The records of private steps, as they were when it was opened. See `JobContext`."""
         return next((each.privacy for each in self.rows.values()), None)
 
-    def of_machine(self, name: str) -> "Job":
+    def of_machine(self, name: str) -> Job:
         """This job with the source, rows and recorder of one machine."""
         every = {"sources": self.sources, "rows": self.rows, "recorders": self.recorders}
         own: dict[str, Any] = {

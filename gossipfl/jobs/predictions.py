@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import trio
 from attrs import evolve
@@ -46,7 +46,6 @@ SHARED_ADVICE: Final = (
     "the cluster's viewers see what the model says about this device; --hide-predictions keeps it "
     "here"
 )
-T = TypeVar("T")
 
 
 class Predictions:
@@ -349,7 +348,7 @@ class Predictions:
         if (predictor := self._predictor) is not None:
             predictor.faulty = evolve(predictor.faulty, recognised=stretches)
 
-    async def _change(self, predictor: Predictor, change: Callable[[], T]) -> T:
+    async def _change[T](self, predictor: Predictor, change: Callable[[], T]) -> T:
         async with self._lock:
             found = await self._context.run_blocking(change)
             await self._act(predictor)

@@ -134,7 +134,7 @@ class Adjustable(Learner, Protocol):
     def adjust(self, settings: TrainingSettings) -> None:
         """Use these settings from the next `fit` on."""
 
-    def fork(self, settings: TrainingSettings) -> "Adjustable":
+    def fork(self, settings: TrainingSettings) -> Adjustable:
         """A copy of this learner with other settings."""
 
 

@@ -45,7 +45,7 @@ class ClassReport:
     @property
     def f1(self) -> list[float | None]:
         """For each class, the harmonic mean of precision and recall, or None without both."""
-        return list(map(_f1, self.precision, self.recall))
+        return list(map(_f1, self.precision, self.recall, strict=False))
 
     @property
     def score(self) -> float:
@@ -97,7 +97,7 @@ class LabelReport:
     @property
     def f1(self) -> tuple[float | None, ...]:
         """For each label, the harmonic mean of precision and recall, or None without both."""
-        return tuple(map(_f1, self.precision, self.recall))
+        return tuple(map(_f1, self.precision, self.recall, strict=False))
 
 
 Report = ClassReport | ValueReport | LabelReport

@@ -54,7 +54,7 @@ class TrainingSettings(TrainingFields):
         """Whether each step solves its batch, see `trainer/ridge.py`."""
         return self.optimizer == "ridge"
 
-    def explicit(self) -> "TrainingSettings":
+    def explicit(self) -> TrainingSettings:
         """These settings for a device that can only take gradient steps."""
         if not self.is_implicit:
             return self

@@ -29,7 +29,7 @@ TUNED_FOR_VALUES: Final[Mapping[str, Any]] = MappingProxyType(
 )
 
 
-def check_flag(_: object, attribute: "attrs.Attribute[bool]", value: bool) -> None:
+def check_flag(_: object, attribute: attrs.Attribute[bool], value: bool) -> None:
     """Validator: true or false."""
     if type(value) is not bool:
         raise ConfigError(f"{attribute.name} is true or false, not {value!r}")

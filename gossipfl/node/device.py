@@ -112,7 +112,7 @@ class Device(OpenedDevice):
         opener: JobOpener = open_job,
         links_max: int = LINKS_MAX,
         may_move: bool = True,
-        open_custody: Callable[["Device"], KeyCustody] | None = None,
+        open_custody: Callable[[Device], KeyCustody] | None = None,
         listeners: Listeners | None = None,
         joining: JoinWait | None = None,
     ) -> None:

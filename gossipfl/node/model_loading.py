@@ -268,7 +268,7 @@ def answered_model(
             fixed, experience = _answered_fixed(answer, model)
             model = attrs.evolve(models, fixed=fixed, experience=experience).answering(manifest)
         return attrs.evolve(model, state=state)
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         raise StateError("the running node is of another version: restart it") from None
 
 

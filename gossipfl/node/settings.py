@@ -114,12 +114,12 @@ def with_answer(config: NodeConfig, answer: str) -> NodeConfig:
             for key, own in json.loads(answer).items()
             if key in ANSWER_KEYS
         }
-    except (ValueError, TypeError, AttributeError, RecursionError):
+    except ValueError, TypeError, AttributeError, RecursionError:
         raise ConfigError("the answer is not readable") from None
     return evolve(config, **pairs)
 
 
-def read_own_topology(text: str | None, name: str, seed: int) -> "Topology | None":
+def read_own_topology(text: str | None, name: str, seed: int) -> Topology | None:
     """The topology from the settings. Raises ConfigError if it lacks the node of this name."""
     if text is None:
         return None

@@ -68,10 +68,10 @@ class Ledger:
         digest = hashlib.blake2b(public_key, digest_size=4).digest()
         return max(serial, int(now_s)) + int.from_bytes(digest) % SERIAL_SPREAD
 
-    def adding(self, *signed: bytes) -> "Ledger":
+    def adding(self, *signed: bytes) -> Ledger:
         return evolve(self, signed=[*self.signed, *signed])
 
-    def replacing(self, old: Member | None, new: Member) -> "Ledger":
+    def replacing(self, old: Member | None, new: Member) -> Ledger:
         """The ledger with `new` instead of `old`, or with `new` added."""
         return evolve(self, members=[*(each for each in self.members if each is not old), new])
 
@@ -91,7 +91,7 @@ def read_ledger(directory: Path, now_s: float) -> Ledger:
         numbers_from = int(content.get("numbers_from", 0))
         (*stamp,) = content.get("stamp") or ()
         signed = [bytes.fromhex(each) for each in content.get("signed", ())]
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         raise StateError(f"{path} is damaged: restore a copy") from None
     present = _found(directory)
     next_stamp = _next_stamp(path, stored)

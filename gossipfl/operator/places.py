@@ -37,7 +37,7 @@ def is_directory_of(directory: Path, authority: bytes) -> bool:
     try:
         open_revocations(read_bytes(directory / "revocations", SIGNED_MAX), authority=authority)
         return (directory / "authority.key").exists()
-    except (StateError, Untrusted, OSError):
+    except StateError, Untrusted, OSError:
         return False
 
 
@@ -103,7 +103,7 @@ def known_clusters() -> list[Path]:
     """The directories of all clusters in the standard folder, by name, without removed ones."""
     try:
         keys = list(expand(CLUSTERS).glob("*/authority.key"))
-    except (ConfigError, OSError):  # this user has no home directory
+    except ConfigError, OSError:  # this user has no home directory
         keys = []
     found = sorted(key.parent for key in keys if REMOVED not in key.parent.name)
     return found or _running_clusters()
@@ -119,7 +119,7 @@ def suits_usual_place(state: Path) -> bool:
         nearest = next(each for each in (folder, *folder.parents) if os.path.exists(each))
         is_writable = nearest.is_dir() and os.access(nearest, os.W_OK | os.X_OK)
         return is_writable and nearest.stat().st_dev == state.stat().st_dev
-    except (ConfigError, OSError):
+    except ConfigError, OSError:
         return False
 
 

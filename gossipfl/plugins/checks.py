@@ -26,6 +26,7 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.api.model import load, train
 from gossipfl.common.addresses import parse_source_address
 from gossipfl.common.plugins import Given
+from gossipfl.common.signatures import signature_of
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.errors import PeerError, first_error
@@ -130,7 +131,7 @@ def _check_live(model: TrainedModel, source: Source) -> None:
 def _is_json(plain: object) -> bool:
     try:
         return bool(json.dumps(plain, allow_nan=False))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
 
 
@@ -151,9 +152,7 @@ def check_source(address: str, seconds: float = 2.0, *, fails: bool = False) -> 
     calls = [each[0] for each in sink.method_calls]
     _require("put" in calls, f"call `sink.put(sensor, value)` within {seconds:g} s")
     _require("connected" in calls[: calls.index("put")], "call `sink.connected()` before `put`")
-    given = (
-        inspect.signature(Sink.put).bind(sink, *x, **y).args for x, y in sink.put.call_args_list
-    )
+    given = (signature_of(Sink.put).bind(sink, *x, **y).args for x, y in sink.put.call_args_list)
     return {name: value for _, x, y in given for name, value in _checked({x: y}).items()}
 
 

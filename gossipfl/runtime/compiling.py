@@ -157,7 +157,7 @@ def _probe_s(total: int) -> float:
 
 
 @contextlib.contextmanager
-def _worker(names: "deque[str]") -> Iterator[threading.Thread]:
+def _worker(names: deque[str]) -> Iterator[threading.Thread]:
     """A worker process, and the thread that sends it names until none are left."""
     with subprocess.Popen(
         [sys.executable, "-m", "gossipfl.runtime.compiling", str(cache.folder())],
@@ -176,7 +176,7 @@ def _worker(names: "deque[str]") -> Iterator[threading.Thread]:
             thread.join()
 
 
-def _feed(worker: "subprocess.Popen[str]", names: "deque[str]") -> None:
+def _feed(worker: subprocess.Popen[str], names: deque[str]) -> None:
     """Sends names until all are compiled, or until the worker ends for lack of memory."""
     assert worker.stdin is not None
     assert worker.stdout is not None
@@ -200,7 +200,7 @@ def main() -> None:
         print(name, flush=True)
 
 
-def _read(names: "queue.SimpleQueue[str]") -> None:
+def _read(names: queue.SimpleQueue[str]) -> None:
     for line in sys.stdin:
         names.put(line.strip())
     os._exit(0)  # a normal exit would wait for LLVM

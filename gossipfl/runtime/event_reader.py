@@ -78,7 +78,7 @@ def _decode(line: bytes) -> dict[str, Any] | None:
         event = json.loads(line)
         if isinstance(event["event"], str) and 0 <= event["time_s"] < _TIME_MAX_S:
             return dict(event)
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         pass
     return None
 

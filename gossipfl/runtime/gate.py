@@ -1,11 +1,10 @@
 """Holds requests back while a node replaces the agent that serves them."""
 
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 import trio
 
-T = TypeVar("T")
 # Makes a call when an agent can serve it, and returns its reply.
 WhenReady = Callable[[Callable[[], Awaitable[object]]], Awaitable[object]]
 # Seconds that a request waits for the next agent. Local clients give up after a minute.
@@ -35,7 +34,7 @@ class Gate:
         for ended in [*self._served.values()]:
             await ended.wait()
 
-    async def serve(self, request: Callable[[], Awaitable[T]], refusal: T) -> T:
+    async def serve[T](self, request: Callable[[], Awaitable[T]], refusal: T) -> T:
         """The result of the request, or the refusal if the gate stays closed or cancels it."""
         with trio.CancelScope() as scope:
             if not self._opened.is_set():  # most requests are spared the timer

@@ -29,13 +29,13 @@ class Observer:
         self.recent: deque[Event] = deque(maxlen=RECENT_MAX)
         self.outages: dict[str, tuple[str, str]] = {}
 
-    def adding(self, **fields: Value) -> "Observer":
+    def adding(self, **fields: Value) -> Observer:
         """An observer with the same sinks and counts, which adds these fields to each event."""
         found = copy(self)
         found._added = self._added | fields
         return found
 
-    def for_task(self, name: str) -> "Observer":
+    def for_task(self, name: str) -> Observer:
         """The observer of a further job. Its events name the task, and are counted apart."""
         found = self.adding(task=name)
         found.counts = Counter()

@@ -59,7 +59,7 @@ class OwnKnocks:
         try:
             stored = int(until_s).to_bytes(_TIME_BYTES) + bytes.fromhex(digests)
             self._call = read_call(stored[-DIGEST_BYTES:] + str(seed).encode())
-        except (ValueError, TypeError, OverflowError):
+        except ValueError, TypeError, OverflowError:
             return {"error": "name digests in hexadecimal, and a Unix time"}
         self._stored = stored[: _TIME_BYTES + _DIGESTS_BYTES_MAX]
         with suppress(StateError):  # on a full disk, they hold until the node stops

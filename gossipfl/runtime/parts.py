@@ -11,7 +11,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -21,10 +21,8 @@ from gossipfl.runtime.service import Service, running
 from gossipfl.runtime.starting import forget_sources
 from gossipfl.runtime.status_socket import Answer, Query, answer_with, call_query
 
-T = TypeVar("T")
-S = TypeVar("S", bound=Service)
 # Imports the code of a part, in any thread. Its result builds the part, in the event loop.
-Load = Callable[[], Callable[[], T]]
+type Load[T] = Callable[[], Callable[[], T]]
 
 # It has the version, and each installation writes it anew.
 VERSION_FILE: Final = Path(__file__).parents[1] / "__init__.py"
@@ -45,7 +43,7 @@ def _installed_ns() -> int | None:
 _STARTED_WITH_NS: Final = _installed_ns()
 
 
-class Part(Generic[T]):
+class Part[T]:
     """One optional part.  built: None until it is needed."""
 
     def __init__(self, context: Context, name: str, load: Load[T]) -> None:
@@ -109,7 +107,7 @@ class Part(Generic[T]):
         return self.built
 
 
-class ServicePart(Part[S]):
+class ServicePart[S: Service](Part[S]):
     """A part that runs from the moment at which it is built."""
 
     def __init__(self, context: Context, name: str, load: Load[S]) -> None:

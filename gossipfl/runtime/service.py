@@ -1,11 +1,12 @@
 """Starts the services of a program in order, and stops them together."""
 
-import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from typing import Any, Protocol
 
 import trio
+
+from gossipfl.common.signatures import signature_of
 
 
 class Service(Protocol):
@@ -73,7 +74,7 @@ async def wait_for_any(*waits: Run) -> None:
 async def _start(nursery: trio.Nursery, service: Runnable) -> None:
     if service is not None:
         run: Any = getattr(service, "run", service)
-        if "task_status" in inspect.signature(run).parameters:
+        if "task_status" in signature_of(run).parameters:
             await nursery.start(run)
         else:
             nursery.start_soon(run)

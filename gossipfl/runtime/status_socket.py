@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from inspect import signature
 from itertools import chain
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 
@@ -27,7 +27,6 @@ from gossipfl.runtime.state.home import is_locked
 Answer = dict[str, Any]
 # Returns a dict or a record, or is awaited for one. Its parameters can be keys of the request.
 Query = Callable[..., object]
-T = TypeVar("T")
 # A call is JSON inside a text of JSON, which can double its length.
 REQUEST_BYTES_MAX: Final = 4096 + 2 * CALL_BYTES_MAX
 # Five vectors of the largest model have 4 MB each, and Base64 makes them a third longer.
@@ -173,7 +172,7 @@ def _look_up(request: bytes, queries: Mapping[str, Query]) -> object:
     try:
         asked = json.loads(request)
         query = queries.get(asked["get"]) or queries[STARTING]
-    except (ValueError, KeyError, TypeError, RecursionError):  # JSON can be nested without limit
+    except ValueError, KeyError, TypeError, RecursionError:  # JSON can be nested without limit
         return {"error": f"ask one of: {', '.join(sorted(queries))}"}
     return call_query(query, asked)
 
@@ -192,7 +191,7 @@ async def answer_with(query: Query) -> Answer:
     return answer
 
 
-def read_answer(kind: type[T], answer: object) -> T:
+def read_answer[T](kind: type[T], answer: object) -> T:
     """The record in an answer. Raises StateError."""
     try:
         return from_json(kind, answer)

@@ -65,7 +65,7 @@ def decode_choices(content: bytes, origin: Path) -> dict[str, Options]:
     """The options of each task, by its name. Raises StateError."""
     try:
         return {name: given_only(each) for name, each in json.loads(content).items()}
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise StateError(f"{origin} is damaged: restore a copy, or delete it") from None
 
 
@@ -191,7 +191,7 @@ class Declared:
     range: dict[str, Range] = attrs.field(default=(), converter=_read_ranges)
 
     @classmethod
-    def of(cls, options: Options) -> "Declared":
+    def of(cls, options: Options) -> Declared:
         """Raises OptionError."""
         return cls(**{key: options[key] for key in options.keys() & attrs.fields_dict(cls).keys()})
 

@@ -7,7 +7,7 @@ import math
 from abc import ABC, abstractmethod
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Final, Generic, Protocol, TextIO, TypeVar
+from typing import Any, Final, Protocol, TextIO
 
 import numpy as np
 from attrs import Factory, define, frozen
@@ -98,10 +98,7 @@ class Batch(Protocol):
     def times(self) -> Column | None: ...
 
 
-B = TypeVar("B", bound=Batch)
-
-
-class Writer(ABC, Generic[B]):
+class Writer[B: Batch](ABC):
     """Writes a line for each row: its number, perhaps its time, and the columns of a task."""
 
     def __init__(self, output: Output, names: Sequence[str]) -> None:
@@ -162,7 +159,7 @@ class PredictionWriter(Writer[PredictedBatch]):
         self._out_of_range = Counter[str]()
         self._details: Details | None = None
 
-    def adding(self, details: Details) -> "PredictionWriter":
+    def adding(self, details: Details) -> PredictionWriter:
         """This writer, which from now on also writes the assessment of each batch."""
         self._details = details
         return self

@@ -44,7 +44,7 @@ class PredictedBatch:
     @classmethod
     def of(
         cls, lines: IndexArray, times: Column | None, features: Float32Array, assessment: Assessment
-    ) -> "PredictedBatch":
+    ) -> PredictedBatch:
         furthest = assessment.furthest
         return cls(lines, times, assessment.outputs, furthest, features, assessment=assessment)
 

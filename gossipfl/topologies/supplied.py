@@ -1,9 +1,9 @@
 """A topology that a program's own function computes."""
 
-import inspect
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 from gossipfl.topologies.base import Topology
 from gossipfl.topologies.links import Adjacency, from_pairs
@@ -47,7 +47,7 @@ def adjacent(links: Any, nodes: int, name: str) -> Adjacency:
     expected = f"{name} must return pairs of node numbers from 0 to {nodes - 1}, such as (0, 1)"
     try:
         pairs = [(int(one), int(other)) for one, other in links]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ConfigError(f"{expected}, not {links!r:.60}") from None
     for one, other in pairs:
         if not (0 <= one < nodes and 0 <= other < nodes) or one == other:
@@ -57,8 +57,8 @@ def adjacent(links: Any, nodes: int, name: str) -> Adjacency:
 
 def _arguments(function: Callable[..., Links], name: str) -> int:
     try:
-        parameters = inspect.signature(function).parameters.values()
-    except (TypeError, ValueError):
+        parameters = signature_of(function).parameters.values()
+    except TypeError, ValueError:
         return 1
     needed = [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     needed = [p for p in needed if p.default is p.empty]

@@ -159,7 +159,7 @@ class Reception:
             self._accepted += 1
             try:
                 await on_link(link)
-            except* (PeerError, trio.TooSlowError):  # nurseries raise exception groups
+            except* PeerError, trio.TooSlowError:  # nurseries raise exception groups
                 self._failed += 1
             finally:
                 self._open -= 1

@@ -31,11 +31,11 @@ class MemoryNetwork(Conditions):
         super().__init__(rng, faults)
         self._served: dict[str, trio.MemorySendChannel[MemoryLink]] = {}
 
-    def transport(self, name: str, *, links_max: int = LINKS_MAX) -> "MemoryTransport":
+    def transport(self, name: str, *, links_max: int = LINKS_MAX) -> MemoryTransport:
         """The transport of the participant `name`, which is also its address."""
         return MemoryTransport(self, name, links_max)
 
-    def open_name(self, name: str) -> "trio.MemoryReceiveChannel[MemoryLink]":
+    def open_name(self, name: str) -> trio.MemoryReceiveChannel[MemoryLink]:
         """Accept links under this name. Raises ConfigError if it is in use."""
         if name in self._served:
             raise ConfigError(f"{name} is served already: use a different name for each node")
@@ -45,7 +45,7 @@ class MemoryNetwork(Conditions):
     def close_name(self, name: str) -> None:
         self._served.pop(name).close()
 
-    async def connect(self, dialler: str, address: str) -> "MemoryLink":
+    async def connect(self, dialler: str, address: str) -> MemoryLink:
         """Open a link. It takes one round trip, like TCP. Raises Unreachable."""
         faults = self.faults_of(dialler, address), self.faults_of(address, dialler)
         await trio.sleep(sum(each.delay_s for each in faults))

@@ -13,7 +13,7 @@ from gossipfl.transports.faults import Conditions, Faults
 
 def memory_link_pair(
     conditions: Conditions, dialler: str, address: str
-) -> "tuple[MemoryLink, MemoryLink]":
+) -> tuple[MemoryLink, MemoryLink]:
     """Both ends of a link: the dialler's, and that at `address`."""
     there = _Path(conditions, dialler, address)
     back = _Path(conditions, address, dialler)
@@ -23,7 +23,7 @@ def memory_link_pair(
 class MemoryLink(Link):
     """One end of a link. Traffic is counted as with TCP, with length prefixes."""
 
-    def __init__(self, peer: str, outgoing: "_Path", incoming: "_Path") -> None:
+    def __init__(self, peer: str, outgoing: _Path, incoming: _Path) -> None:
         self.peer = peer
         self.traffic = Traffic()
         self._outgoing = outgoing

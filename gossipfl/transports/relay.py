@@ -72,14 +72,14 @@ class RelayLink(Link):
     async def receive(self) -> bytes:
         try:
             return await self._arrived.receive()
-        except (trio.EndOfChannel, trio.ClosedResourceError):
+        except trio.EndOfChannel, trio.ClosedResourceError:
             raise Unreachable(self._ended or f"{self.peer} is gone") from None
 
     def arrive(self, frame: bytes) -> bool:
         """A frame arrived from the seed. Returns False if it was dropped."""
         try:
             self._coming.send_nowait(frame)
-        except (trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError:
             return False
         return True
 

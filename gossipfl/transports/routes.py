@@ -32,7 +32,7 @@ def source_towards(address: str) -> str:
         with socket.socket(_FAMILIES[version_of(host)], socket.SOCK_DGRAM) as probe:
             probe.connect((host, port))  # this only looks up the route
             return str(probe.getsockname()[0])
-    except (ConfigError, OSError, ValueError):
+    except ConfigError, OSError, ValueError:
         return ""
 
 

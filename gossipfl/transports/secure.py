@@ -7,7 +7,7 @@ continues. Encrypted frames contain a counter, so they can be lost, reordered or
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import attrs
 import trio
@@ -22,7 +22,6 @@ from gossipfl.protocol.security.noise import LINK_PROTOCOL, Handshake
 from gossipfl.protocol.security.noise_session import Session
 from gossipfl.transports.base import Link, Traffic, check_frame
 
-T = TypeVar("T")
 # A peer refuses a wrong cluster key within one round trip. Its timeout is 5 s by default.
 REFUSAL_WITHIN_S: Final = 3.0
 TOO_SLOW: Final = (
@@ -34,7 +33,7 @@ REFUSED_IN_A_ROW_MAX = 16
 
 
 @attrs.frozen(kw_only=True)
-class Credentials(Generic[T]):
+class Credentials[T]:
     """What this node shows to peers, and how it verifies theirs.
 
     static: our X25519 secret key, 32 bytes.
@@ -51,7 +50,7 @@ class Credentials(Generic[T]):
     verify: Callable[[bytes, bytes], T]
 
 
-class SecureLink(Link, Generic[T]):
+class SecureLink[T](Link):
     """An encrypted link to an authenticated peer, created by secure_dial and secure_accept.
 
     identity: the result of `verify`.
@@ -116,7 +115,7 @@ class SecureLink(Link, Generic[T]):
         await self._link.aclose()
 
 
-async def secure_dial(link: Link, credentials: Credentials[T]) -> SecureLink[T]:
+async def secure_dial[T](link: Link, credentials: Credentials[T]) -> SecureLink[T]:
     """Do the handshake as the side that opened the link. The link is closed on failure.
 
     Raises Untrusted if the peer cannot prove its membership. Raises Unreachable if it ends the
@@ -131,7 +130,7 @@ async def secure_dial(link: Link, credentials: Credentials[T]) -> SecureLink[T]:
         return SecureLink(link, handshake.into_session(), identity)
 
 
-async def secure_accept(
+async def secure_accept[T](
     link: Link, credentials: Credentials[T], first: bytes = b""
 ) -> SecureLink[T]:
     """Do the handshake as the side that accepted the link. Errors are those of secure_dial.
@@ -149,7 +148,7 @@ async def secure_accept(
         return SecureLink(link, handshake.into_session(), identity)
 
 
-def _handshake(credentials: Credentials[T], *, initiator: bool) -> Handshake:
+def _handshake[T](credentials: Credentials[T], *, initiator: bool) -> Handshake:
     return Handshake(
         initiator=initiator,
         static=credentials.static,
@@ -202,7 +201,7 @@ def _read_third(handshake: Handshake, message: bytes, peer: str) -> bytes:
         raise Unreachable(f"the handshake with {peer} was damaged in transit: {error}") from error
 
 
-def _verify_peer(handshake: Handshake, certificate: bytes, credentials: Credentials[T]) -> T:
+def _verify_peer[T](handshake: Handshake, certificate: bytes, credentials: Credentials[T]) -> T:
     remote_static = handshake.remote_static
     assert remote_static is not None  # both messages with a certificate also contain the static key
     return credentials.verify(certificate, remote_static)

@@ -8,7 +8,7 @@ import socket
 import struct
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import trio
 
@@ -32,8 +32,6 @@ from gossipfl.transports.base import (
 from gossipfl.transports.interfaces import zone_of
 from gossipfl.transports.routes import connect_by_detour
 from gossipfl.transports.tcp_costs import delay_acknowledgements
-
-T = TypeVar("T")
 
 _LENGTH = struct.Struct(">H")
 _READ_BYTES = 16384
@@ -226,7 +224,7 @@ class StreamLink(Link):
         self._buffer += data
         self.traffic.received_bytes += len(data)
 
-    async def _wait(self, for_what: Awaitable[T]) -> T:
+    async def _wait[T](self, for_what: Awaitable[T]) -> T:
         try:
             return await for_what
         except GONE as error:

@@ -38,7 +38,7 @@ def sent_bytes(link: Link) -> int:
     try:
         info = link.socket.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _INFO.size)
         packets, repeated = _INFO.unpack(info)
-    except (OSError, struct.error):
+    except OSError, struct.error:
         return traffic.line_bytes
     packets = max(packets, traffic.sent_bytes // PACKET_BYTES)
     header = HEADER_MAX if link.socket.family == socket.AF_INET6 else HEADER_BYTES

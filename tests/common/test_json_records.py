@@ -3,14 +3,11 @@
 import json
 import re
 from enum import StrEnum
-from typing import Generic, TypeVar
 
 import pytest
 from attrs import field, frozen
 
 from gossipfl.common.json_records import INLINE, OMIT_NONE, from_json, to_json
-
-T = TypeVar("T")
 
 
 class Side(StrEnum):
@@ -24,7 +21,7 @@ class Point:
 
 
 @frozen
-class Named(Generic[T]):
+class Named[T]:
     value: T = field(metadata=INLINE)
     name: str | None = field(default=None, metadata=OMIT_NONE)
 

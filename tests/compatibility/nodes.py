@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from gossipfl.cli.main import gossipfl
 from tests.equipment.archives import extract
@@ -21,7 +21,6 @@ STATES = (HERE / "state.tar.gz", *(HERE / f"{x}.tar.xz" for x in ("second", "thi
 PATIENCE_S = 60.0
 # Own addresses only: nothing here leaves the machine.
 LOCAL = ("--no-mdns", "--events", "json", "--interval-s", "0.2", "--resend-s", "0.5")
-T = TypeVar("T")
 
 
 def unpack(folder: Path) -> Path:
@@ -71,7 +70,7 @@ class Running:
         self.process.stdin.write(f"{line}\n".encode())
         self.process.stdin.flush()
 
-    def until(self, condition: Callable[[], T | None]) -> T:
+    def until[T](self, condition: Callable[[], T | None]) -> T:
         """What `condition` returns as soon as that is something."""
         end = time.monotonic() + PATIENCE_S
         while time.monotonic() < end and self.process.poll() is None:

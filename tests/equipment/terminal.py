@@ -28,7 +28,7 @@ class Terminal:
         self._copying = threading.Thread(target=self._copy, daemon=True)
         self._copying.start()
 
-    def __enter__(self) -> "Terminal":
+    def __enter__(self) -> Terminal:
         return self
 
     def __exit__(self, *_: object) -> None:

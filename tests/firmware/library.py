@@ -96,7 +96,7 @@ def compile_c(output: Path, *arguments: str, sizes: Sizes | None = None) -> Path
     return output
 
 
-def built(folders: pytest.TempPathFactory, sizes: Sizes) -> "Firmware":
+def built(folders: pytest.TempPathFactory, sizes: Sizes) -> Firmware:
     """The library for these sizes. All test processes of a run share one compilation."""
     if COMPILER is None:
         pytest.skip(NO_COMPILER)

@@ -54,7 +54,7 @@ def train_in_c(
     batches: np.ndarray,
     step: Step,
 ) -> float:
-    def read(_: object, place: int, features: "ctypes._Pointer[ctypes.c_float]") -> int:
+    def read(_: object, place: int, features: ctypes._Pointer[ctypes.c_float]) -> int:
         for i, value in enumerate(rows.features[place]):
             features[i] = value
         return int(rows.targets[place])

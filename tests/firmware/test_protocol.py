@@ -84,7 +84,7 @@ def c_identity(identity: Identity) -> CIdentity:
     )
 
 
-def c_size(firmware: Firmware, name: str) -> "ctypes._NamedFuncPointer":
+def c_size(firmware: Firmware, name: str) -> ctypes._NamedFuncPointer:
     function = getattr(firmware.c, name)
     function.restype = ctypes.c_size_t
     return function

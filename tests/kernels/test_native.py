@@ -38,7 +38,7 @@ print(*sorted(sys.modules.keys() & {"numba", "llvmlite", "zeroconf", "asyncio"})
 """
 
 
-def start(program: str, **environment: str) -> "subprocess.Popen[str]":
+def start(program: str, **environment: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-c", program],
         env={**os.environ, **environment, "PYTHONPATH": os.pathsep.join(sys.path)},
@@ -47,7 +47,7 @@ def start(program: str, **environment: str) -> "subprocess.Popen[str]":
     )
 
 
-def output_of(process: "subprocess.Popen[str]") -> str:
+def output_of(process: subprocess.Popen[str]) -> str:
     with process:
         out, _ = process.communicate(timeout=120)
     assert process.returncode == 0

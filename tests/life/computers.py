@@ -26,7 +26,7 @@ PASSPHRASE = "correct horse battery\n"
 
 
 class Computer:
-    def __init__(self, name: str, number: int, site: "Site") -> None:
+    def __init__(self, name: str, number: int, site: Site) -> None:
         self.name = name
         self.number = number
         self.address = host_of(number)
@@ -46,7 +46,7 @@ class Computer:
         assert program == "gossipfl"
         return [sys.executable, "-m", "gossipfl", *arguments]
 
-    def attempt(self, command: str, typed: str = "") -> "subprocess.CompletedProcess[str]":
+    def attempt(self, command: str, typed: str = "") -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [*self.enter, *self.words(command)],
             cwd=self.home,
@@ -129,7 +129,7 @@ class Computer:
 class Site:
     """One network.  typed: all commands so far."""
 
-    def __init__(self, folder: Path, switch: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, folder: Path, switch: subprocess.Popen[bytes]) -> None:
         assert switch.stdout is not None
         answer = json.loads(switch.stdout.readline())
         if "error" in answer:

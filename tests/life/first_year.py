@@ -32,7 +32,7 @@ def report(step: str, target: str, *devices: Computer) -> None:
     print(step, flush=True)
     for device in devices:
         before = progress(device)
-        until(lambda d=device, was=before: all(map(int.__gt__, progress(d), was)))
+        until(lambda d=device, was=before: all(map(int.__gt__, progress(d), was, strict=False)))
         scores = json.loads(device.run("gossipfl evaluate later.csv --json"))["targets"][target]
         linked = ", ".join(sorted(device.neighbours()))
         print(f"  {device.name}: error {scores['rmse']:.4g} on later rows; linked to {linked}")

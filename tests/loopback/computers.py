@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 # Only ends a test that would never end.
 DEADLINE_S: Final = 240.0
@@ -16,10 +16,9 @@ DEADLINE_S: Final = 240.0
 PAUSE_FACTOR: Final = 5
 PAUSE_MAX_S: Final = 4.0
 LOCAL: Final = ("--no-mdns", "--listen", "127.0.0.1:0")
-T = TypeVar("T")
 
 
-def until(look: Callable[[], T | None]) -> T:
+def until[T](look: Callable[[], T | None]) -> T:
     """The first result that is true. A look that starts a command gets a longer pause."""
     deadline_s = time.monotonic() + DEADLINE_S
     while True:

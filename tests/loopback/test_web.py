@@ -50,5 +50,7 @@ async def test_two_nodes_mesh_through_a_web_server(
             await cluster.start()
             await until(lambda: all(map(relayed, nodes)), within_s=PATIENCE_S)
             before = [device.status()["exchanges"] for device in nodes]
-            await until(lambda: all(map(exchanged, nodes, before)), within_s=PATIENCE_S)
+            await until(
+                lambda: all(map(exchanged, nodes, before, strict=False)), within_s=PATIENCE_S
+            )
             assert seed.count("relay.opened") >= 1

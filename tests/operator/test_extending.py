@@ -196,7 +196,7 @@ def test_fuzzed_additions_are_refused_or_give_a_manifest_that_members_can_read(a
         try:
             additions = open_additions(box.encrypt(bytes(mutant)), key)
             (task,) = extended(tasks, additions, {"temperature": 20, "ampere": 5})
-        except (RemoteProtocolError, ConfigError, DataError):
+        except RemoteProtocolError, ConfigError, DataError:
             continue
         assert decode_manifest(task.manifest.body) == task.manifest
         accepted += task != tasks[0]

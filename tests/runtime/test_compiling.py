@@ -26,7 +26,7 @@ LONG = ("deltas.payload.encode",)
 COMPILES = "compiling for this processor, once"
 
 
-def start(cache: Path, *names: str) -> "subprocess.Popen[str]":
+def start(cache: Path, *names: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-c", PROGRAM, *names],
         env={
@@ -39,7 +39,7 @@ def start(cache: Path, *names: str) -> "subprocess.Popen[str]":
     )
 
 
-def output_of(program: "subprocess.Popen[str]") -> list[str]:
+def output_of(program: subprocess.Popen[str]) -> list[str]:
     with program:
         out, _ = program.communicate(timeout=120)
     return out.splitlines()

@@ -101,7 +101,7 @@ class Cluster:
         seed: int = SEED,
         manifest: Manifest = MANIFEST,
         faults: Faults | None = None,
-        near: "Cluster | None" = None,
+        near: Cluster | None = None,
         name: str = "node",
         round_s: float = 0.0,
         **settings: Any,
@@ -150,7 +150,7 @@ class Cluster:
         return device
 
     @asynccontextmanager
-    async def open(self) -> AsyncIterator["Cluster"]:
+    async def open(self) -> AsyncIterator[Cluster]:
         """Allow nodes to run inside this block; its end stops all that still run."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery

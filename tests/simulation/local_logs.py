@@ -29,7 +29,7 @@ class Log:
     seed: int
 
     @classmethod
-    def draw(cls, seed: int) -> "Log":
+    def draw(cls, seed: int) -> Log:
         rng = np.random.default_rng(seed)
         low = float(rng.uniform(0, 20))
         has_classes = bool(rng.random() < 0.3)

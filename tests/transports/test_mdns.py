@@ -42,7 +42,7 @@ class Watch:
             await discovery.run(self.announcement, self.seen.append, task_status=task_status)
         self.done.set()
 
-    def sees(self, other: "Watch", *, present: bool = True) -> bool:
+    def sees(self, other: Watch, *, present: bool = True) -> bool:
         return any(
             sighting.instance == other.instance and sighting.present == present
             for sighting in self.seen

@@ -25,7 +25,7 @@ def find_broker() -> dict[str, Any] | None:
     try:
         with urlopen(request, timeout=TIMEOUT_S) as answer:
             found = json.load(answer)["data"]
-    except (URLError, ValueError, KeyError):
+    except URLError, ValueError, KeyError:
         return None
     return found if isinstance(found, dict) and found.get("host") else None
 

@@ -34,7 +34,7 @@ class OneWire(Driver):
                 sensor = Sensor(file.parent.name, "°C")
                 try:
                     sink.put(sensor, int(await self.read(file)) / 1000)
-                except (OSError, ValueError, trio.TooSlowError):
+                except OSError, ValueError, trio.TooSlowError:
                     sink.miss(sensor, "it does not answer")
             await trio.sleep(self.every_s)
         raise Unreachable("no thermometer is connected; check the wires, and enable 1-Wire")

@@ -39,7 +39,7 @@ class Ends:
     rows: int = 0
 
     @classmethod
-    def of(cls, targets: Float32Array) -> "Ends":
+    def of(cls, targets: Float32Array) -> Ends:
         """For f32[n, k], n >= 1."""
         piled = np.zeros((2, targets.shape[1]))
         for place, column in enumerate(targets.T):
@@ -49,7 +49,7 @@ class Ends:
         return cls(np.array([targets.min(0), targets.max(0)], np.float64), piled, len(targets))
 
     @classmethod
-    def unknown(cls, values: int) -> "Ends":
+    def unknown(cls, values: int) -> Ends:
         """Those of a device that can have any targets."""
         return cls(np.tile(_OUTWARDS * UNLIMITED, values))
 

@@ -61,7 +61,7 @@ class Met:
     is_crowded: Mask | None = None
 
     @classmethod
-    def in_rows(cls, features: Float32Array, targets: np.ndarray, width: int) -> "Met":
+    def in_rows(cls, features: Float32Array, targets: np.ndarray, width: int) -> Met:
         extent = np.full((2, width), np.nan)
         if width <= min(WIDTH_MAX, features.shape[1]):
             extent = extent_of(features[:, -width:])
@@ -71,12 +71,12 @@ class Met:
         return cls(extent, lowest, Ends.of(targets), crowd_at_zero(targets))
 
     @classmethod
-    def unknown(cls, schema: Schema) -> "Met":
+    def unknown(cls, schema: Schema) -> Met:
         """By devices that have taught the model, and have published no summaries."""
         return cls(np.full((2, schema.width), np.nan), ends=Ends.unknown(schema.values))
 
     @classmethod
-    def around(cls, mean: Float32Array, reach: Float32Array | Float64Array, width: int) -> "Met":
+    def around(cls, mean: Float32Array, reach: Float32Array | Float64Array, width: int) -> Met:
         """The vectors are those of an example, a row or a group of inputs."""
         ends = mean + np.outer([-1.0, 1.0], reach)
         return cls(ends.take(np.arange(-width, 0), axis=1, mode="wrap"))

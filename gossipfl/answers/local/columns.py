@@ -1,7 +1,6 @@
 """Adds a device's own columns, texts and classes to the schema of its cluster, after the others."""
 
 from collections.abc import Collection
-from typing import TypeVar
 
 import numpy as np
 from attrs import evolve
@@ -13,8 +12,6 @@ from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import CLASSES_MAX, Schema
-
-Float = TypeVar("Float", np.float32, np.float64)
 
 
 def as_read(schema: Schema) -> Schema:
@@ -100,7 +97,9 @@ def additions_of(base: Schema, local: Schema) -> tuple[list[str], list[str]]:
     return inputs, [name for name in local.classes if name not in base.classes]
 
 
-def widen(features: NDArray[Float], base: Schema, local: Schema) -> NDArray[Float]:
+def widen[Float: (np.float32, np.float64)](
+    features: NDArray[Float], base: Schema, local: Schema
+) -> NDArray[Float]:
     """Rows [n, inputs] of `base` as those of a schema that extends it.
 
     A further column is missing in them, which is NaN. They have none of the further texts.

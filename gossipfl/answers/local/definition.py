@@ -121,7 +121,7 @@ class Encoding:
             for mean, deviation, own in zip(means, deviations, knots, strict=True)
         ]
 
-    def differs(self, other: "Encoding") -> bool:
+    def differs(self, other: Encoding) -> bool:
         """Whether a model of the same columns needs the other one's scales."""
         means, deviations = self.moments()
         other_means, other_deviations = other.moments()

@@ -42,7 +42,7 @@ class Experience:
     ceiling: Float32Array | None = None
     imputer: Imputer | None = None
     intervals: Intervals | None = None
-    correction: "Correction | None" = None
+    correction: Correction | None = None
     is_private: bool = False
 
     @property
@@ -54,7 +54,7 @@ class Experience:
             return np.full_like(self.ceiling, -UNLIMITED), self.ceiling
         return self.floor, self.ceiling
 
-    def for_exports(self) -> "Experience":
+    def for_exports(self) -> Experience:
         """Only the parts that change a model's outputs."""
         return attrs.evolve(self, background=None, intervals=None)
 

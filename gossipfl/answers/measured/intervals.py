@@ -100,7 +100,7 @@ def calibrate(
     if is_finite.sum() < ERRORS_MIN:
         return None
     columns = (part[is_finite].T.astype(np.float64) for part in (answers, errors))
-    parts = zip(*map(_calibrate_value, *columns), strict=True)
+    parts = zip(*map(_calibrate_value, *columns, strict=False), strict=True)
     return Intervals(*(np.minimum(part, UNLIMITED).astype(np.float32) for part in parts))
 
 

@@ -24,7 +24,7 @@ class Lines:
     slopes: Float32Array
 
     @classmethod
-    def at_scale(cls, scale: Scale, extent: Float32Array, slopes: Float32Array) -> "Lines":
+    def at_scale(cls, scale: Scale, extent: Float32Array, slopes: Float32Array) -> Lines:
         """From the fields of an `Experience`."""
         edges = (extent - scale.mean) * scale.inverse_deviation
         unlimited = np.array([[-UNLIMITED], [UNLIMITED]], np.float32)

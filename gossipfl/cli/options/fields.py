@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final, Literal, TypeVar, get_args, get_origin
+from typing import Any, Final, Literal, get_args, get_origin
 
 import attrs
 import click
@@ -20,7 +20,6 @@ from gossipfl.common.options import (
 )
 from gossipfl.config import FORMAT_KEYS, NodeConfig
 
-F = TypeVar("F", bound=Callable[..., Any])
 # The heading of the options of `FileFormat` in the help, for `SectionedCommand`.
 FORMAT_SECTION: Final = {"How files are written": FORMAT_KEYS}
 # The settings of the viewer that the operator's commands offer as options.
@@ -46,12 +45,12 @@ def takes(**kinds: Any) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     return decorate
 
 
-def flags_of(*kinds: Any) -> Callable[[F], F]:
+def flags_of[F: Callable[..., Any]](*kinds: Any) -> Callable[[F], F]:
     """Adds the options of classes of settings. The command gets their values by name."""
     return together(*map(option, options_of(*kinds).values()))
 
 
-def config_options(*keys: str, **defaults: str) -> Callable[[F], F]:
+def config_options[F: Callable[..., Any]](*keys: str, **defaults: str) -> Callable[[F], F]:
     """Like `flags_of`, for some settings of a node.
 
     defaults: shown in the help instead of the settings' own.
@@ -61,7 +60,7 @@ def config_options(*keys: str, **defaults: str) -> Callable[[F], F]:
     return together(*(option(each, defaults.get(each.name)) for each in chosen))
 
 
-def option(field: Field, default: object = None) -> Callable[[F], F]:
+def option[F: Callable[..., Any]](field: Field, default: object = None) -> Callable[[F], F]:
     """The option for a setting. Its value is None or empty if it is not given.
 
     default: shown in the help instead of the setting's own.

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.core import ParameterSource
@@ -15,8 +15,6 @@ from gossipfl.config import NodeConfig
 if TYPE_CHECKING:
     from gossipfl.data.preprocessing.arrays import Arrays
 
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Any])
 
 _STATE = NodeConfig().state
 # State directories of `gossipfl watch`, by cluster.
@@ -27,14 +25,14 @@ _TO_FOLDER = "put the files into a folder, and name that"
 AS_JSON = click.option("--json", "as_json", is_flag=True, help="Print all values as JSON.")
 
 
-def data_file(name: str) -> "Path | Arrays":
+def data_file(name: str) -> Path | Arrays:
     """The type of --data: a path, or the name of a data set in this package."""
     from gossipfl.data.datasets.named import find_file
 
     return find_file(name)
 
 
-def all_files(
+def all_files[T](
     context: click.Context, parameter: click.Parameter, given: Sequence[T], *, joins: bool = True
 ) -> T | Path | None:
     """Like `one_file`, but several files are read together, as a folder of links to them.
@@ -75,7 +73,7 @@ def all_files(
     return folder / common.name if are_recordings else folder
 
 
-def _pictures_of(given: T) -> Sequence[T | Path]:
+def _pictures_of[T](given: T) -> Sequence[T | Path]:
     """Those of a folder of pictures. Anything else stands for itself."""
     from gossipfl.data.recordings.folder import has_pictures, recordings_in
 
@@ -88,7 +86,7 @@ def refuse_tables() -> None:
         raise click.UsageError(f"this model takes one file or folder, not {count}: {_TO_FOLDER}")
 
 
-def one_file(_: click.Context, parameter: click.Parameter, given: Sequence[T]) -> T | None:
+def one_file[T](_: click.Context, parameter: click.Parameter, given: Sequence[T]) -> T | None:
     """The value of a parameter that takes one file.
 
     Scripts can repeat an option to override it, so the last one counts, with a warning. Raises
@@ -103,7 +101,7 @@ def one_file(_: click.Context, parameter: click.Parameter, given: Sequence[T]) -
     return next(reversed(given), None)
 
 
-def machine_data(
+def machine_data[T](
     context: click.Context, parameter: click.Parameter, given: Sequence[T]
 ) -> T | Sequence[T] | Addresses | None:
     """Like `file_or_addresses`, but several files are machines. It needs `--machine` parsed."""
@@ -118,7 +116,7 @@ def machine_data(
     return given
 
 
-def file_or_addresses(
+def file_or_addresses[T](
     context: click.Context, parameter: click.Parameter, given: Sequence[T]
 ) -> T | Addresses | None:
     """Like `one_file`, but all addresses count. Raises ConfigError if one has a password."""
@@ -141,26 +139,28 @@ def given_options() -> set[str]:
     }
 
 
-def state_option(
+def state_option[F: Callable[..., Any]](
     help: str = "The node's state directory.", default: Path = _STATE
 ) -> Callable[[F], F]:
     """Adds --state, the directory of a node."""
     return path_option("--state", default=default, show_default=True, help=help)
 
 
-def path_option(*names: str, **settings: Any) -> Callable[[F], F]:
+def path_option[F: Callable[..., Any]](*names: str, **settings: Any) -> Callable[[F], F]:
     """An option whose value is a `Path`."""
     return click.option(*names, type=click.Path(path_type=Path), **settings)
 
 
-def data_option(flag: str, help: str, choose: Callable[..., Any] = one_file) -> Callable[[F], F]:
+def data_option[F: Callable[..., Any]](
+    flag: str, help: str, choose: Callable[..., Any] = one_file
+) -> Callable[[F], F]:
     """An option for a `data_file`.  choose: its value if the option is repeated."""
     return click.option(
         flag, type=data_file, multiple=True, callback=choose, metavar="PATH", help=help
     )
 
 
-def together(*options: Callable[[Any], Any]) -> Callable[[F], F]:
+def together[F: Callable[..., Any]](*options: Callable[[Any], Any]) -> Callable[[F], F]:
     """A decorator that adds these options, in the order of the help."""
 
     def decorate(function: F) -> F:

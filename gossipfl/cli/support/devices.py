@@ -3,7 +3,7 @@
 import time
 from collections.abc import Awaitable, Callable, Collection
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import trio
@@ -34,7 +34,6 @@ from gossipfl.protocol.groups.ranges import next_call
 from gossipfl.protocol.wire.releases import GROUPS
 from gossipfl.runtime.status_socket import read_answer
 
-T = TypeVar("T")
 # Seconds that devices get to receive a definition and to switch to its model.
 DELIVERY_S = 20.0
 LOOK_S = 0.25
@@ -147,7 +146,7 @@ class Devices:
                 await trio.sleep(LOOK_S)
             nursery.cancel_scope.cancel()
 
-    def _visit(self, use: Callable[[Viewer], Awaitable[T]], *, settles: bool) -> T:
+    def _visit[T](self, use: Callable[[Viewer], Awaitable[T]], *, settles: bool) -> T:
         """settles: whether to search for devices first, because none is known to answer."""
 
         async def settled(viewer: Viewer, holder: steering.OperatorSteering) -> T:

@@ -45,7 +45,7 @@ class Start:
     flags: dict[str, Any]
     repeated: frozenset[str] = frozenset()
 
-    def without_former_task(self, *, joins: bool) -> "Start":
+    def without_former_task(self, *, joins: bool) -> Start:
         """A saved task must not stop a device that has moved into another operator's cluster.
 
         joins: whether it moves now.
@@ -56,7 +56,7 @@ class Start:
         _say("the saved task is not used, because the cluster's operator chooses it")
         return self._without(keys)
 
-    def after_leaving(self) -> "Start":
+    def after_leaving(self) -> Start:
         """Without the saved options of the former cluster's task, if the device has another one.
 
         The value of --join has to be taken before, because only its cluster knows the task.
@@ -76,7 +76,7 @@ class Start:
         _say(f"these saved options are not used, because they belong to the former task: {flags}")
         return self._without(keys)
 
-    def _without(self, keys: Iterable[str]) -> "Start":
+    def _without(self, keys: Iterable[str]) -> Start:
         defaults = {key: getattr(NodeConfig(), key) for key in keys}
         flags = self.flags
         # What the owner has kept from one cluster stays on the device in the next one.

@@ -41,7 +41,7 @@ class TolerantOutput(io.RawIOBase):
     def writable(self) -> bool:
         return True
 
-    def write(self, text: "bytes | memoryview") -> int:  # type: ignore[override]
+    def write(self, text: bytes | memoryview) -> int:  # type: ignore[override]
         with self._lock:
             self._waiting += text
             with suppress(OSError):

@@ -1,7 +1,7 @@
 """Runs a viewer with the signing key for the time of one command."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import trio
@@ -14,10 +14,8 @@ from gossipfl.operator.viewer.opening import ViewerDevice, admit_itself, run_vie
 from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.operator.viewer.viewer import Viewer
 
-T = TypeVar("T")
 
-
-def visit(
+def visit[T](
     operator: Operator,
     flags: dict[str, Any],
     use: Callable[[Viewer, OperatorSteering], Awaitable[T]],

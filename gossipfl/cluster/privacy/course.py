@@ -57,7 +57,7 @@ def _check_members(_: object, __: object, value: Any) -> None:
         raise ConfigError("members are in the order of their serial numbers, each once")
 
 
-def _check_noise(_: object, attribute: "attrs.Attribute[float]", value: Any) -> None:
+def _check_noise(_: object, attribute: attrs.Attribute[float], value: Any) -> None:
     if not isinstance(value, float) or not 0 < value <= NOISE_MAX:
         raise ConfigError(f"{attribute.name} must be above 0 and at most {NOISE_MAX:g}")
 
@@ -139,7 +139,7 @@ class Course:
         assert seat is not None
         return [self.members[each] for each in np.flatnonzero(self.graph[seat])]
 
-    def noise_of(self, key: bytes, agree: Agree, random_bytes: RandomBytes) -> "CourseNoise":
+    def noise_of(self, key: bytes, agree: Agree, random_bytes: RandomBytes) -> CourseNoise:
         """The noise of the member with this public key.
 
         agree: returns the secret that only this member and the one with the given public key know.

@@ -113,7 +113,7 @@ class Account:
 
     def with_step(
         self, course: str, spent: float, reader: str = "", span: Span = ALWAYS
-    ) -> "Account":
+    ) -> Account:
         """The account after the next step of this course."""
         return Account([*self.entries, Entry(course, self.steps(course) + 1, spent, reader, span)])
 
@@ -214,7 +214,7 @@ class Budget:
     chosen: bool[n], the rows that have paid for the newest step. None if all have.
     """
 
-    chosen: "Mask | None" = None
+    chosen: Mask | None = None
 
     def __init__(
         self,

@@ -46,7 +46,7 @@ class Marks:
     table: Keys
 
     @classmethod
-    def read(cls, used: UsedRows, store: str, present: Mapping[float, Mark]) -> "Marks":
+    def read(cls, used: UsedRows, store: str, present: Mapping[float, Mark]) -> Marks:
         """store: the name of its file.  present: the marks of its lessons, by their arrival."""
         present = dict(present)  # another thread can add one
         moments = np.array([*present], np.float64)

@@ -75,7 +75,7 @@ class LessonHistory:
         store: str,
         present: Mapping[float, Mark],
         neighbours: Collection[str] = (),
-    ) -> "LessonHistory":
+    ) -> LessonHistory:
         """See `Marks.read`.
 
         neighbours: the device's other machines. Any further one can be this one by a former name.

@@ -71,7 +71,7 @@ class Traces:
     @classmethod
     def of(
         cls, rows: Dataset | None, keys: Keys | None = None, repeated: Mask | None = None
-    ) -> "Traces":
+    ) -> Traces:
         if rows is None or rows.spans is None:
             return cls(np.tile(ALWAYS, (len(rows or ()), 1)), keys)
         return cls(rows.spans, keys, repeated)

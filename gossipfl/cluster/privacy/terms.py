@@ -82,7 +82,7 @@ class Privacy:
         """Standard deviation of the noise, for gradients of length 1."""
         return sigma_of(self.epsilon, STEPS)
 
-    def shared_by(self, tasks: int) -> "Privacy":
+    def shared_by(self, tasks: int) -> Privacy:
         """The terms of one of this many tasks, which divide the budget of each row equally."""
         if tasks <= 1:
             return self

@@ -1,7 +1,7 @@
 """Checks whether a release fits this node."""
 
 from abc import ABC, abstractmethod
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar
 
 from attrs import frozen
 
@@ -11,11 +11,9 @@ from gossipfl.common.arrays import Vector
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.wire.releases import MODEL
 
-T = TypeVar("T")
-
 
 @frozen
-class Bounds(ABC, Generic[T]):
+class Bounds[T](ABC):
     """The requirements for releases of one subject.
 
     manifest_id: releases must be for this manifest.

@@ -27,6 +27,6 @@ def decode_file(file: bytes) -> tuple[bytes, bytes]:
             signed, content = msgpack.unpackb(file[len(MARK) :])
             if isinstance(signed, bytes) and isinstance(content, bytes):
                 return signed, content
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         pass
     raise Untrusted("this is not a release file; use the file that `gossipfl release` has written")

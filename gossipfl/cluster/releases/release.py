@@ -36,14 +36,14 @@ SETTINGS_MAX: Final = 512
 COURSE_MAX: Final = 60 * 1024
 
 
-def _check_parts(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+def _check_parts(_: object, attribute: attrs.Attribute[Any], value: Any) -> None:
     if not isinstance(value, tuple) or len(value) > PARTS_MAX:
         raise ConfigError(f"at most {PARTS_MAX} {attribute.name} are allowed")
     for each in value:
         check_size("the hash of a part", each, HASH_BYTES, HASH_BYTES)
 
 
-def _check_stages(_: object, attribute: "attrs.Attribute[Any]", value: tuple[Stage, ...]) -> None:
+def _check_stages(_: object, attribute: attrs.Attribute[Any], value: tuple[Stage, ...]) -> None:
     reaches = [stage.reach for stage in value]
     if len(reaches) > STAGES_MAX or reaches != sorted(set(reaches)):
         raise ConfigError(

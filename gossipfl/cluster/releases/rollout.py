@@ -8,7 +8,7 @@ slices have passed. If a slice fails after that, they undo it.
 
 import contextlib
 from collections.abc import Callable
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 from gossipfl.cluster.releases.bounds import Bounds
 from gossipfl.cluster.releases.comparison import Comparison
@@ -20,7 +20,6 @@ from gossipfl.cluster.releases.slices import place_of, slice_of
 from gossipfl.errors import Untrusted
 from gossipfl.protocol.membership.records import Id
 
-T = TypeVar("T")
 Step = Literal["try", "judge", "adopt", "undo"]
 Phase = Literal[
     "none", "fetching", "unusable", "waiting", "trying", "judged", "passed", "adopted",
@@ -28,7 +27,7 @@ Phase = Literal[
 ]  # fmt: skip
 
 
-class Rollout(Generic[T]):
+class Rollout[T]:
     """The newest release of one subject that a node knows.
 
     signed: the signed release, to be forwarded. content: the parts of its model. reports: all its

@@ -72,7 +72,7 @@ class SummedSummaries:
             with np.errstate(all="ignore"):
                 summaries = self._cells.summarise(sums.reshape(self._cells.shape))
                 return self._codec.encode(choose_published(self._codec, summaries, (), CONTENT_MAX))
-        except (ValueError, np.linalg.LinAlgError):
+        except ValueError, np.linalg.LinAlgError:
             return b""
 
     def merge(self, contents: Iterable[bytes]) -> list[Summary]:

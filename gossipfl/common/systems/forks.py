@@ -19,12 +19,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
-from typing import Final, Protocol, TypeVar, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 from weakref import WeakKeyDictionary
 
 from gossipfl.errors import StateError
 
-T = TypeVar("T")
 # Seconds for which `postponing_forks` can delay one. Its block may wait for a name server.
 PATIENCE_S: Final = 2.0
 LOOK_S: Final = 0.001
@@ -58,7 +57,7 @@ def refuse_folder_of_parent(folder: Path) -> None:
         )
 
 
-def withhold(resource: T) -> T:
+def withhold[T](resource: T) -> T:
     """Later children get /dev/null instead of this file, socket, or trio stream or listener."""
     file = getattr(resource, "socket", resource)
     if hasattr(os, "fork") and isinstance(file, _File):

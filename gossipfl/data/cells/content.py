@@ -4,13 +4,12 @@ import contextlib
 import math
 import re
 from collections.abc import Sequence
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 from gossipfl.data.cells.moments import STAMP, are_stamps, is_time
 from gossipfl.data.cells.numbers import Decimal, parse_plain
 from gossipfl.data.cells.words import is_missing
 
-T = TypeVar("T")
 # The content of nearly all cells of a column; "" for columns of words.
 Content = Literal["number", "time", ""]
 
@@ -21,7 +20,7 @@ ROW_CELLS: Final = 500
 _WITH_UNIT: Final = re.compile(r"[-+−]?\d[\d.,]*\s?[^\s\d]{1,4}")
 
 
-def sample_cells(cells: Sequence[T]) -> Sequence[T]:
+def sample_cells[T](cells: Sequence[T]) -> Sequence[T]:
     """A sample of the cells of a long row, large enough to recognise its content."""
     return cells[:: 1 + len(cells) // ROW_CELLS]
 

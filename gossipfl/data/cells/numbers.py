@@ -233,7 +233,7 @@ class NumberParser:
         for _ in range(SPECIALS_MAX):
             try:
                 # Much faster than a loop, as long as few distinct cells are special.
-                numbers = map(float, map(self._meant.get, cells, plain))
+                numbers = map(float, map(self._meant.get, cells, plain, strict=False))
                 values = np.fromiter(numbers, np.float64, len(cells))
             except ValueError:
                 self._learn_next(cells, plain)

@@ -50,7 +50,7 @@ class TextArray:
     ends: Places
 
     @classmethod
-    def of(cls, cells: Sequence[str]) -> "TextArray":
+    def of(cls, cells: Sequence[str]) -> TextArray:
         data = encoded("\n".join([*cells, ""]))
         ends = np.flatnonzero(data == LINE_END)
         if len(ends) > len(cells):  # some cells contain line ends
@@ -59,7 +59,7 @@ class TextArray:
         return cls.between(data, ends)
 
     @classmethod
-    def between(cls, data: Bytes, separators: Places) -> "TextArray":
+    def between(cls, data: Bytes, separators: Places) -> TextArray:
         """The cells that end at these places of the buffer."""
         starts = np.zeros_like(separators)
         np.add(separators[:-1], 1, out=starts[1:])
@@ -68,7 +68,7 @@ class TextArray:
     def __len__(self) -> int:
         return len(self.starts)
 
-    def __getitem__(self, index: Any) -> "TextArray":
+    def __getitem__(self, index: Any) -> TextArray:
         """The cells that an index of NumPy selects."""
         return TextArray(self.data, self.starts[index], self.ends[index])
 
@@ -77,10 +77,10 @@ class TextArray:
         """In bytes."""
         return self.ends - self.starts
 
-    def reshape(self, *shape: int) -> "TextArray":
+    def reshape(self, *shape: int) -> TextArray:
         return TextArray(self.data, self.starts.reshape(shape), self.ends.reshape(shape))
 
-    def transposed(self) -> "TextArray":
+    def transposed(self) -> TextArray:
         return TextArray(self.data, self.starts.T, self.ends.T)
 
     def byte(self, place: int) -> Bytes:
@@ -103,7 +103,7 @@ class TextArray:
         windows = np.ndarray(count, f"V{width}", self.data, strides=(1,))
         return windows[self.starts].view(np.uint8).reshape(-1, width)
 
-    def without_leading_blanks(self) -> "TextArray":
+    def without_leading_blanks(self) -> TextArray:
         """Up to PADDING blanks are removed from each cell."""
         starts = self.starts
         for _ in range(PADDING):
@@ -113,7 +113,7 @@ class TextArray:
             starts = starts + is_blank
         return TextArray(self.data, starts, self.ends)
 
-    def stripped(self) -> "TextArray":
+    def stripped(self) -> TextArray:
         """The same for blanks on both sides."""
         cells = self.without_leading_blanks()
         for _ in range(PADDING):

@@ -73,7 +73,7 @@ class Timeline:
     daily: bool = False
     ends: Times | None = None
     stamps_end: bool = False
-    unpaced: "tuple[Timeline, NDArray[np.bool_]] | None" = None
+    unpaced: tuple[Timeline, NDArray[np.bool_]] | None = None
     groups: NDArray[np.generic] | None = None
     speed: float = 1.0
 
@@ -122,7 +122,7 @@ class Timeline:
         times = None if self.daily else self.times
         return None if times is None or has_no_dates(times) else times
 
-    def take(self, kept: NDArray[np.bool_]) -> "Timeline":
+    def take(self, kept: NDArray[np.bool_]) -> Timeline:
         """The timeline with only these rows. Pauses are preserved."""
         if kept.all():
             return self

@@ -7,7 +7,7 @@ while it has too few rows for that, and when its header changes. A line counts o
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from attrs import Factory, define, frozen
 
@@ -29,7 +29,6 @@ from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
-T = TypeVar("T")
 # Bytes at the start of a large file that show its layout.
 HEAD_BYTES: Final = 2**16
 # Bytes of history that `read_parts` begins with. That is more than a week of a row each second.
@@ -121,7 +120,9 @@ class Cursor:
         self.mark = Mark.of(path, end)
         return Rows(table, first_line, self.is_log)
 
-    def read_parts(self, query: Query, convert: Callable[[Rows], T], now_s: float) -> Iterator[T]:
+    def read_parts[T](
+        self, query: Query, convert: Callable[[Rows], T], now_s: float
+    ) -> Iterator[T]:
         """The new rows in parts of bounded size, without the lines that are invalid.
 
         convert: also finds lines invalid, by raising DataError.  now_s: see `is_still`.
@@ -164,7 +165,7 @@ class Cursor:
         self.knows_types = not any(each.missing.all() for each in table.columns)
         return Rows(table, first_line, self.is_log, is_start=True)
 
-    def _read_first(self, query: Query, convert: Callable[[Rows], T], end: int) -> Iterator[T]:
+    def _read_first[T](self, query: Query, convert: Callable[[Rows], T], end: int) -> Iterator[T]:
         """The first rows, or the whole history if another reader has parsed it."""
         is_long = not self.mark.size and end > 2 * HEAD_BYTES
         if not (is_long and is_parsed(self.path, query.given.encoding, end)):
@@ -183,7 +184,9 @@ class Cursor:
             stop = min(start + PART_ROWS, len(table))
             yield from self._convert_part(table, range(start, stop), convert)
 
-    def _convert_part(self, table: Table, part: range, convert: Callable[[Rows], T]) -> Iterator[T]:
+    def _convert_part[T](
+        self, table: Table, part: range, convert: Callable[[Rows], T]
+    ) -> Iterator[T]:
         """Like `_read_part`, for these rows of a table."""
         waiting = [(max(0, part.start - EARLIER_LINES), part)]
         for _ in range(ATTEMPTS_MAX):
@@ -214,7 +217,7 @@ class Cursor:
         if size > start and (start or end - size <= HISTORY_BYTES):
             yield rows
 
-    def _read_part(self, convert: Callable[[Rows], T]) -> Iterator[T]:
+    def _read_part[T](self, convert: Callable[[Rows], T]) -> Iterator[T]:
         assert self.reader is not None
         path = self.path
         start = self.mark.size

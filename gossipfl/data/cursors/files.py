@@ -46,7 +46,7 @@ class Stamp:
     inode: int
 
     @classmethod
-    def of(cls, status: os.stat_result) -> "Stamp":
+    def of(cls, status: os.stat_result) -> Stamp:
         return cls(status.st_size, status.st_mtime_ns, status.st_ino)
 
 
@@ -64,7 +64,7 @@ class Mark:
     real_path: str = field(default="", eq=False)
 
     @classmethod
-    def of(cls, path: Path, size: int) -> "Mark":
+    def of(cls, path: Path, size: int) -> Mark:
         """Raises OSError if the file cannot be read."""
         with path.open("rb") as file:
             head = file.read(min(size, MARK_BYTES))
@@ -83,7 +83,7 @@ class Mark:
             return found.head.startswith(self.head) and found.tail.endswith(self.tail)
         return (found.head, found.tail) == (self.head, self.tail)
 
-    def without_readings(self) -> "Mark":
+    def without_readings(self) -> Mark:
         """Of a CSV file whose rows begin with a time. It keeps the header and the first time."""
         header, end, rows = self.head.partition(b"\n")
         return Mark(self.size, self.inode, header + end + rows.partition(b",")[0], b"\n")
@@ -110,7 +110,7 @@ class Mark:
                     return relative
         return None
 
-    def after_rewritten_row(self, path: Path) -> "Mark | None":
+    def after_rewritten_row(self, path: Path) -> Mark | None:
         """The mark in a CSV file whose last read row has the same time, but other cells now."""
         with suppress(OSError, ValueError), path.open("rb") as file:
             to_last_time = self.tail[: self.tail.index(b",", self.tail.rindex(b"\n", 0, -1))]
@@ -141,7 +141,7 @@ class Checksum:
     size: int = 0
     value: int = 0
 
-    def extended(self, path: Path, size: int) -> "Checksum":
+    def extended(self, path: Path, size: int) -> Checksum:
         """That of a longer part. Raises OSError."""
         value = self.value
         with path.open("rb") as file:

@@ -53,7 +53,7 @@ class Follower:
         """
         try:
             changed = self._find_changed()
-        except (DataError, OSError):  # the only file can have been rotated
+        except DataError, OSError:  # the only file can have been rotated
             changed = []
             self._stamps = self._stamps and {}
         yield from self._lend_rotated(changed)

@@ -84,7 +84,7 @@ def _array(path: Path) -> Groups:
     try:
         with np.load(path, allow_pickle=False) as archive:
             return np.asarray(archive[GROUP_ARRAY]).reshape(-1)
-    except (OSError, ValueError, KeyError, zipfile.BadZipFile):
+    except OSError, ValueError, KeyError, zipfile.BadZipFile:
         raise DataError(
             f"{path}: no array '{GROUP_ARRAY}' with a group per row; add one, or use iid"
         ) from None

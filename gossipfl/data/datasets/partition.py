@@ -109,8 +109,8 @@ class Parts(Sequence[Dataset]):
     @overload
     def __getitem__(self, node: int) -> Dataset: ...
     @overload
-    def __getitem__(self, node: slice) -> "Parts": ...
-    def __getitem__(self, node: int | slice) -> "Dataset | Parts":
+    def __getitem__(self, node: slice) -> Parts: ...
+    def __getitem__(self, node: int | slice) -> Dataset | Parts:
         if isinstance(node, slice):
             return Parts(self._rows, self.places[node])
         return self._rows.take(self.places[node])

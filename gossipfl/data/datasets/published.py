@@ -147,7 +147,7 @@ def _read_leaf(path: Path) -> tuple[Array, Array, Array]:
         users = json.loads(_content(path))["user_data"]
         examples = [np.array(part["x"]) for part in users.values()]
         targets = [np.array(part["y"]) for part in users.values()]
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         raise ValueError("no user_data with x and y") from None
     if any(array.dtype.kind not in NUMBERS for array in examples):
         raise ValueError("x is text, and models need numbers")
@@ -159,7 +159,7 @@ def _content(path: Path) -> bytes:
     try:
         with gzip.open(path) if path.suffix == ".gz" else path.open("rb") as file:
             content = file.read(FILE_BYTES_MAX + 1)
-    except (EOFError, zlib.error, gzip.BadGzipFile):
+    except EOFError, zlib.error, gzip.BadGzipFile:
         raise ValueError(f"{path.name} is cut off or damaged") from None
     if len(content) > FILE_BYTES_MAX:
         raise ValueError("larger than 4 GB")

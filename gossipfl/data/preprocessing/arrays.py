@@ -48,7 +48,7 @@ class Arrays:
     source: str
     names: tuple[str, ...] = ()
     groups: Array | None = None
-    test: "Arrays | None" = None
+    test: Arrays | None = None
     rate_hz: float = 0.0
 
     def __attrs_post_init__(self) -> None:
@@ -67,20 +67,20 @@ class Arrays:
                 "one"
             )
 
-    def at_rate(self, rate_hz: float | None) -> "Arrays":
+    def at_rate(self, rate_hz: float | None) -> Arrays:
         """The same with the rate that the user has named, if any."""
         return attrs.evolve(self, rate_hz=rate_hz) if rate_hz else self
 
-    def unlabelled(self) -> "Arrays":
+    def unlabelled(self) -> Arrays:
         """The same with the value 0 for each example, for tasks that need no target."""
         return attrs.evolve(self, targets=np.zeros(len(self.examples), np.float32))
 
-    def numbered(self) -> "Arrays":
+    def numbered(self) -> Arrays:
         """The same with the numbers of the classes in place of one-hot targets."""
         targets = self.targets
         return attrs.evolve(self, targets=targets.argmax(1)) if is_one_hot(targets) else self
 
-    def take(self, rows: NDArray[np.int64]) -> "Arrays":
+    def take(self, rows: NDArray[np.int64]) -> Arrays:
         groups = None if self.groups is None else self.groups[rows]
         examples = self.examples[rows]
         targets = self.targets[rows]

@@ -72,5 +72,5 @@ def label_key(label: str) -> str:
     label = unquoted(label)
     try:
         return label_text(float(label))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return name_key(label)

@@ -35,7 +35,7 @@ class Screened:
     findings: tuple[Finding, ...] = ()
 
     @classmethod
-    def of(cls, rows: Dataset) -> "Screened":
+    def of(cls, rows: Dataset) -> Screened:
         none = np.zeros(len(rows), np.bool_)
         return cls(rows, none, none, rows, none)
 
@@ -63,7 +63,7 @@ class Screened:
         places = np.flatnonzero(~(self.skipped | self.codes))
         return self.logged.take(places) if places.size else None
 
-    def after(self, finding: Finding, flags: Mask) -> "Screened":
+    def after(self, finding: Finding, flags: Mask) -> Screened:
         """With the policy applied to the rows that `flags` marks among the usable ones."""
         if not flags.any():
             return self
@@ -77,7 +77,7 @@ class Screened:
             return noted._with_limits(finding, marked)
         return noted
 
-    def _with_limits(self, finding: Finding, marked: Mask) -> "Screened":
+    def _with_limits(self, finding: Finding, marked: Mask) -> Screened:
         assert finding.limited is not None
         assert finding.are_codes is not None
         rows = self.rows

@@ -8,7 +8,7 @@ owner is then asked. `checks/units.py` applies this to ranges, after a conversio
 import math
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 from attrs import frozen
 
@@ -29,9 +29,6 @@ FAR: Final = 3.0
 OTHER_NAME: Final = 2.0
 OTHER_PREFIX: Final = 0.3
 OTHER_PLACE: Final = 0.01
-
-A = TypeVar("A")
-B = TypeVar("B")
 
 
 @frozen(kw_only=True, eq=False)
@@ -76,7 +73,7 @@ def pair_of(lacking: Thing, further: Thing) -> Pair:
     return Pair(lacking, further, is_alike)
 
 
-def cheapest(
+def cheapest[A, B](
     first: Iterable[A], second: Sequence[B], cost: Callable[[A, B], float]
 ) -> list[tuple[A, B]]:
     """Pairs in which nothing occurs twice, the cheapest first. An infinite cost forbids a pair."""

@@ -151,7 +151,7 @@ def _days_text(to_time: Callable[[float], Any], code: str, text: str) -> str:
     days = _number(text)
     try:
         value = to_time(days)
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         return ""
     return _time_text(value, code)
 

@@ -86,7 +86,7 @@ def _unpack(path: Path, text: Path, start: bytes) -> None:
                     result.write(chunk)
         except _DAMAGE:
             raise DataError(f"{path}: damaged or not complete; copy it again") from None
-        except (NotImplementedError, RuntimeError):  # an unusual method, or a password
+        except NotImplementedError, RuntimeError:  # an unusual method, or a password
             raise DataError(f"{path}: cannot be unpacked here; unpack it first") from None
 
 

@@ -251,7 +251,7 @@ def _unnamed(path: Path) -> Table | None:
             return None
     except OSError as error:
         raise unreadable(path, error) from None
-    except (ValueError, EOFError):
+    except ValueError, EOFError:
         raise DataError(f"{path}: has no equal rows of numbers; correct it") from None
     rows = np.squeeze(rows)
     if rows.dtype.kind not in "iuf" or rows.ndim not in (1, 2) or not rows.size:

@@ -49,7 +49,7 @@ class Windows:
     starts_s: Float64Array
     is_flat: Mask
 
-    def take(self, rows: Mask) -> "Windows":
+    def take(self, rows: Mask) -> Windows:
         return Windows(*(each[rows] for each in attrs.astuple(self, recurse=False)))
 
 

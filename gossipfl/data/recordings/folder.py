@@ -328,7 +328,7 @@ def _entries(folder: Path) -> list[os.DirEntry[str]]:
     try:
         with os.scandir(folder) as entries:
             found = [each for each in entries if not each.name.startswith(HIDDEN)]
-    except (NotADirectoryError, FileNotFoundError):
+    except NotADirectoryError, FileNotFoundError:
         return []
     except OSError as error:
         if folder.name == "lost+found":

@@ -124,7 +124,7 @@ def _open_other(path: Path) -> Recording:
     convert = f"convert it: ffmpeg -i {path.name!r} {path.stem + '.pcm.wav'!r}"
     try:
         import soundfile
-    except (ImportError, OSError):  # OSError: without libsndfile
+    except ImportError, OSError:  # OSError: without libsndfile
         remedy = convert if path.suffix.lower() in OTHER_AUDIO else ""
         remedy = remedy or "pip install 'gossipfl[audio]', or convert it to WAV"
         raise DataError(f"{path}: is no uncompressed WAV file; {remedy}") from None

@@ -46,7 +46,7 @@ class Clock:
     utc: bool
 
     @classmethod
-    def of(cls, times: Float64Array, zone: tzinfo | None, *, utc: bool) -> "Clock":
+    def of(cls, times: Float64Array, zone: tzinfo | None, *, utc: bool) -> Clock:
         """times: as in the file, in the order of time."""
         if utc:
             return cls(times, utc_offsets(times, zone), zone, utc)
@@ -59,7 +59,7 @@ class Clock:
         seconds = np.maximum.accumulate(seconds - HOUR_S * np.cumsum(skipped))
         return cls(seconds, np.round((times - seconds) / HOUR_S) * HOUR_S, zone, utc)
 
-    def take(self, rows: Mask) -> "Clock":
+    def take(self, rows: Mask) -> Clock:
         return Clock(self.seconds[rows], self.offsets[rows], self.zone, self.utc)
 
     @property
@@ -67,7 +67,7 @@ class Clock:
         """What standard time is ahead of UTC."""
         return standard_offset(float(self.seconds[-1]), self.zone)
 
-    def without_summer_time(self) -> "Clock":
+    def without_summer_time(self) -> Clock:
         """The same rows by a clock that shows standard time all year."""
         local = self.seconds[-1:] + self.offsets[-1:]
         shown = self.offsets[-1] if self.utc else local_offsets(local, self.zone)[0]

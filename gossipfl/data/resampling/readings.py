@@ -48,7 +48,7 @@ class Readings:
     stamps_end: bool = False
 
     @classmethod
-    def of(cls, column: Column, kind: ColumnKind, *, stamps_end: bool) -> "Readings":
+    def of(cls, column: Column, kind: ColumnKind, *, stamps_end: bool) -> Readings:
         """stamps_end: of the table. Rows that were resampled before always have the end."""
         values = switch_numbers(column)
         if column.added is not None:
@@ -61,7 +61,7 @@ class Readings:
     def is_summed(self) -> bool:
         return self.kind in ("amount", "total")
 
-    def take(self, rows: Mask) -> "Readings":
+    def take(self, rows: Mask) -> Readings:
         return attrs.evolve(self, values=self.values[rows])
 
     def signal(self, times: Float64Array, lengths: Float64Array | None) -> Signal:

@@ -26,7 +26,7 @@ class Resampling:
     for_forecast: bool = False
     has_future: bool = False
 
-    def for_sensors(self, names: tuple[str, ...]) -> "Resampling":
+    def for_sensors(self, names: tuple[str, ...]) -> Resampling:
         """Return a copy that spells its columns as these names do."""
         find = Names(names).find
         kinds = tuple((find(name) or name, kind) for name, kind in self.kinds)

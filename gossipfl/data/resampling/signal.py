@@ -35,17 +35,17 @@ class Signal:
     def __len__(self) -> int:
         return len(self.values)
 
-    def take(self, kept: Mask | slice) -> "Signal":
+    def take(self, kept: Mask | slice) -> Signal:
         return Signal(self.starts[kept], self.ends[kept], self.values[kept])
 
-    def beside(self, other: "Signal") -> "Signal":
+    def beside(self, other: Signal) -> Signal:
         """Both signals as one. The other one has values only in the gaps of this one."""
         pairs = zip(attrs.astuple(self), attrs.astuple(other), strict=True)
         starts, ends, values = map(np.concatenate, pairs)
         order = np.argsort(starts, kind="stable")
         return Signal(starts[order], ends[order], values[order])
 
-    def mirrored(self) -> "Signal":
+    def mirrored(self) -> Signal:
         """The signal for times with the opposite sign."""
         return Signal(-self.ends[::-1], -self.starts[::-1], self.values[::-1])
 

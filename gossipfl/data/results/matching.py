@@ -48,7 +48,7 @@ class Result(NamedTuple):
         return self.since_s, self.until_s, self.id
 
     @property
-    def withdrawal(self) -> "Result":
+    def withdrawal(self) -> Result:
         """What removes it from a store."""
         return Result(self.since_s, self.until_s, (), id=self.id)
 

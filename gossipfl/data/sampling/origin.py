@@ -124,14 +124,14 @@ class Arrival:
         is_dated = (spans[:, :1] >= DATED_FROM_S) & (spans[:, :1] <= spans[:, 1:])
         return np.where(is_dated, spans, unknown)
 
-    def fresh(self) -> "Arrival | None":
+    def fresh(self) -> Arrival | None:
         """The examples with at least one new row, or None."""
         assert self.origin is not None
         return self._take(np.flatnonzero(self.origin.share(self.origin.fresh)))
 
     def without(
         self, stretches: Sequence[tuple[float, float]], zone: ZoneInfo | None
-    ) -> "Arrival | None":
+    ) -> Arrival | None:
         """The examples that have no row between these Unix times, or None.
 
         stretches: ascending, without overlaps.  zone: of local times; None for the system's.
@@ -145,7 +145,7 @@ class Arrival:
             is_gone = _are_inside(self.lesson_times, stretches)
         return self._take(np.flatnonzero(~is_gone)) if is_gone.any() else self
 
-    def _take(self, new: Places) -> "Arrival | None":
+    def _take(self, new: Places) -> Arrival | None:
         assert self.origin is not None
         if not new.size:
             return None

@@ -86,7 +86,7 @@ class Outline:
     rows: int = 0
     step_s: float = 0.0
     span_s: float = 0.0
-    machines: Mapping[str, "Outline"] = field(factory=dict)
+    machines: Mapping[str, Outline] = field(factory=dict)
     is_behind: bool = False
     machine: str = ""
     is_bare: bool = False

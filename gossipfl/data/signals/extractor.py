@@ -63,7 +63,7 @@ class FeatureExtractor:
         _ = self.plan
 
     @classmethod
-    def measure(cls, form: Form, windows: Float32Array) -> "FeatureExtractor":
+    def measure(cls, form: Form, windows: Float32Array) -> FeatureExtractor:
         """The feature extractor for signals like f32[n, rows, channels]. Raises ConfigError."""
         from gossipfl.data.signals.plan import LIMITS, plan_for, uniform
         from gossipfl.kernels.reference.signals import convolved
@@ -97,7 +97,7 @@ class FeatureExtractor:
         return len(self.scale)
 
     @cached_property
-    def plan(self) -> "SignalPlan":
+    def plan(self) -> SignalPlan:
         from gossipfl.data.signals.plan import LIMITS, plan_for
 
         gains = (1 / np.array(self.scale)[:, 1]).astype(np.float32)

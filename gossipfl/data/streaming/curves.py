@@ -42,12 +42,12 @@ class Curves:
     times: NDArray[np.float64] = Factory(lambda: np.zeros(0))
     values: NDArray[np.float32] = Factory(lambda: np.zeros((0, 0), np.float32))
 
-    def between(self, since_s: float, until_s: float) -> "Curves":
+    def between(self, since_s: float, until_s: float) -> Curves:
         """The rows from one Unix time to another, both included."""
         part = slice(self.times.searchsorted(since_s), self.times.searchsorted(until_s, "right"))
         return evolve(self, times=self.times[part], values=self.values[part])
 
-    def updated(self, newer: "Curves") -> "Curves":
+    def updated(self, newer: Curves) -> Curves:
         """The rows and columns of both. Where both have a reading, that of `newer` counts."""
         if not len(self.times) or not len(newer.times):
             return newer if len(newer.times) else self

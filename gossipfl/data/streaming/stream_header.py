@@ -39,7 +39,7 @@ class Header:
     records: Reader | None = None
     sure: bool = False
 
-    def renamed(self, line: str) -> "Header | None":
+    def renamed(self, line: str) -> Header | None:
         """The header after a line that names the columns again, or None for other lines."""
         layout = self.layout
         if self.records is not None or not any(name and name in line for name in layout.names):

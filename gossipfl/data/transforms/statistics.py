@@ -73,7 +73,7 @@ class Moments:
         vectors = [vector.astype("<f4").tobytes() for vector in (self.mean, self.variance)]
         return bytes(msgpack.packb([self.owner, self.version, self.count, *vectors]))
 
-    def pack(self, reference: "Moments | None" = None) -> bytes:
+    def pack(self, reference: Moments | None = None) -> bytes:
         """Like `encode`, but shorter if the numbers are rounded.
 
         reference: an entry that the reader has too.
@@ -87,7 +87,7 @@ class Moments:
                 packed = [change]
         return bytes(msgpack.packb([self.owner, self.version, self.count, packed]))
 
-    def rounded(self, offsets: Float64Array | float = 0.0) -> "Moments":
+    def rounded(self, offsets: Float64Array | float = 0.0) -> Moments:
         """What to publish instead, see `coarse.py` and `constants.py`.
 
         offsets: f64[g], what was subtracted from the readings.
@@ -114,7 +114,7 @@ class Moments:
         """A hash of this entry, 8 bytes."""
         return _blake2b(self.encode())
 
-    def is_news(self, known: "Moments") -> bool:
+    def is_news(self, known: Moments) -> bool:
         """Whether the readings have changed enough since `known` to publish new moments.
 
         A few more or fewer rows never count, because they could be derived from the difference.
@@ -244,7 +244,7 @@ class MomentSet:
     Known limit: a group that is constant on each owner gets the scale of the sample alone.
     """
 
-    def __init__(self, groups: int, limit: int = 64, given: "Scale | None" = None) -> None:
+    def __init__(self, groups: int, limit: int = 64, given: Scale | None = None) -> None:
         """groups: number of means in each entry.
 
         given: the scale if it is known already. Then the entries do not influence it.
@@ -397,7 +397,7 @@ class MomentSet:
         """
         try:
             owner, version, count, *vectors = msgpack.unpackb(content, raw=False)
-        except (ValueError, TypeError, msgpack.UnpackException):
+        except ValueError, TypeError, msgpack.UnpackException:
             raise RemoteProtocolError("statistics: not a list") from None
         if not isinstance(owner, bytes) or len(owner) != OWNER_BYTES:
             raise RemoteProtocolError(f"statistics: an owner has {OWNER_BYTES} bytes")

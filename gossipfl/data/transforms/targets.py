@@ -85,7 +85,9 @@ def from_scale(scale: TargetScale, outputs: Float32Array) -> Float32Array:
 
 def unit_steps(scale: TargetScale) -> Steps:
     """The same as `from_scale`, for exported models."""
-    return tuple(map(Apply, ("multiply", "add"), _columns(scale)[::-1])) if scale else ()
+    return (
+        tuple(map(Apply, ("multiply", "add"), _columns(scale)[::-1], strict=False)) if scale else ()
+    )
 
 
 def deviations_of(scale: TargetScale, values: int) -> Float64Array:

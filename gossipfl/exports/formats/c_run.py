@@ -35,7 +35,7 @@ def run_c(header: bytes, name: str, features: Float32Array) -> Float32Array | No
     """
     try:
         return compile_and_run(header, name, features)
-    except (subprocess.SubprocessError, OSError):
+    except subprocess.SubprocessError, OSError:
         return None
 
 

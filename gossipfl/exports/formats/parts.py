@@ -112,7 +112,9 @@ def parts_of(model: UsableModel, *, rounded: bool = True) -> list[Part]:
     if rounded:
         quantise_weights(spec.plan(1).table[:-1], model.parameters, parameters)
     shapes = [spec.shape, *(bound.shape for bound in spec.bound)]
-    return list(map(Part, spec.names, spec.bound, shapes, spec.layer_tensors(parameters)))
+    return list(
+        map(Part, spec.names, spec.bound, shapes, spec.layer_tensors(parameters), strict=False)
+    )
 
 
 def wrapper_of(model: UsableModel) -> Wrapper | None:

@@ -5,7 +5,7 @@ It follows `kernels/reference/signals.py`, for one window and in float32.
 
 import math
 from collections.abc import Sequence
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,7 +20,6 @@ class Shaped(Protocol):
     def shape(self) -> tuple[int, ...]: ...
 
 
-V = TypeVar("V", bound=Shaped)
 Constant = NDArray[Any] | float
 # The operators of `Operators.each` and `Operators.reduce` in ONNX, and the same in TFLite.
 NAMES: Final = {
@@ -30,7 +29,7 @@ NAMES: Final = {
 }
 
 
-class Operators(Protocol[V]):
+class Operators[V: Shaped](Protocol):
     """Adds operators to a graph. Shapes and axes are those of one window, without a batch."""
 
     def each(self, name: str, *inputs: V | Float32Array) -> V:
@@ -56,7 +55,7 @@ class Operators(Protocol[V]):
         """Along the last axis."""
 
 
-class ExtractorWriter(Generic[V]):
+class ExtractorWriter[V: Shaped]:
     def __init__(self, operators: Operators[V], plan: SignalPlan) -> None:
         self._do = operators
         self._plan = plan

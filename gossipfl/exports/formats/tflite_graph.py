@@ -54,7 +54,7 @@ class Graph:
     siblings: all graphs of the file, the main one first. Loops call the others.
     """
 
-    siblings: "list[Graph]" = Factory(list)
+    siblings: list[Graph] = Factory(list)
     tensors: list[Tensor] = Factory(list)
     operators: list[Operator] = Factory(list)
     inputs: tuple[Tensor, ...] = ()
@@ -122,7 +122,7 @@ class Graph:
         learned = (weights,) if biases is None else (weights, biases)
         return self.add("FULLY_CONNECTED", x, *learned, shape=(x.shape[0], weights.shape[0]))
 
-    def loop(self, rows: Tensor, units: int, step: "Step") -> Tensor:
+    def loop(self, rows: Tensor, units: int, step: Step) -> Tensor:
         """The last state [1, units] after a step for each of the rows. It is 0 at the start."""
         values = (self.constant(_integers([0])), rows, self.constant(np.zeros((1, units), "f4")))
         graphs = Graph(self.siblings), Graph(self.siblings)

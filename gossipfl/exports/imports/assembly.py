@@ -52,7 +52,7 @@ class Flow:
     places: IndexArray
     version: int
 
-    def moved(self, places: IndexArray) -> "Flow":
+    def moved(self, places: IndexArray) -> Flow:
         """The same numbers in another order or shape."""
         return Flow(places, self.version)
 

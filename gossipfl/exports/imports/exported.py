@@ -82,7 +82,7 @@ def _read(
         # The parameters of tensors with one entry come from the description.
         is_given = is_single(manifest.model())
         singles = np.frombuffer(packed, "<f4").reshape(is_given.sum())
-    except (ValueError, TypeError, GossipFLError):
+    except ValueError, TypeError, GossipFLError:
         return None
     scale = _scale(constants, manifest.groups)
     if manifest.groups and scale is None:

@@ -10,6 +10,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import Factory, define
 
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 from gossipfl.exports.imports.assembly import Flow
 from gossipfl.exports.imports.padding import same_pads
@@ -259,5 +260,5 @@ def _names(table: type) -> set[str]:
         name
         for name, method in vars(table).items()
         if name[0].isupper() and name != "Init" and not name.endswith(LISTS)
-        if inspect.isfunction(method) and len(inspect.signature(method).parameters) == 1
+        if inspect.isfunction(method) and len(signature_of(method).parameters) == 1
     }

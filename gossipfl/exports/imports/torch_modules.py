@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 from gossipfl.exports.imports.assembly import Assembly
 from gossipfl.exports.imports.found import Found
@@ -80,7 +81,7 @@ class _Settings:
     def check(self) -> None:
         """Raises ConfigError if an argument has an effect and was not read."""
         kind = type(self._module)
-        given = inspect.signature(kind).parameters
+        given = signature_of(kind).parameters
         for name in {*getattr(kind, "__constants__", ())} & given.keys() - self._read - IDLE:
             value = getattr(self._module, name)
             default = given[name].default

@@ -107,7 +107,7 @@ class Rule:
     doubt: str = field(default="", eq=False)
 
     @property
-    def parts(self) -> "tuple[Rule, ...]":
+    def parts(self) -> tuple[Rule, ...]:
         """The rules of which one has to hold: this one, and perhaps one for readings or for
         what is expected.
         """

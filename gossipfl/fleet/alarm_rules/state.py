@@ -70,7 +70,7 @@ class State:
     own_s: float | None = None
     before_s: float | None = None
     spans: tuple[Span, ...] = ()
-    late: "State | None" = None
+    late: State | None = None
 
 
 def advance(rule: Rule, state: State, row: NewestRow | None, now_s: float) -> State:

@@ -9,7 +9,7 @@ contains its hash, so later changes of the history are found as well.
 """
 
 from collections.abc import Sequence
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Any, Final
 
 import attrs
 import msgpack
@@ -80,9 +80,6 @@ class History:
         return hash_of(encode(self))
 
 
-Record = TypeVar("Record", Entry, History)
-
-
 def extend(last: Entry | None, history: History | None, trail: Trail, found: bytes) -> Entry:
     """The last entry with the new rounds, or a new entry. Its `model` is still that of `found`.
 
@@ -144,7 +141,7 @@ def encode(record: Entry | History) -> bytes:
     return bytes(msgpack.packb((_FORMAT, *attrs.astuple(record))))
 
 
-def decode(kind: type[Record], data: bytes) -> Record:
+def decode[Record: (Entry, History)](kind: type[Record], data: bytes) -> Record:
     """The reverse of `encode`. Raises ValueError."""
     try:
         fields = msgpack.unpackb(data, use_list=False)

@@ -38,7 +38,7 @@ class TimeInterval:
         """Whether it has this Unix time."""
         try:
             local = datetime.fromtimestamp(time_s, self.zone)
-        except (ValueError, OverflowError, OSError):  # a row with an absurd date
+        except ValueError, OverflowError, OSError:  # a row with an absurd date
             return False
         days, minute = divmod(60 * local.hour + local.minute - self.start, _DAY_MINUTES)
         return minute < self.length and (local.weekday() + days) % 7 in self.days
@@ -83,5 +83,5 @@ def _parse_day(text: str) -> int:
 def _parse_zone(name: str) -> ZoneInfo:
     try:
         return ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, OSError):
+    except ZoneInfoNotFoundError, ValueError, OSError:
         raise ConfigError(f"{name!r} is no time zone: write one such as Europe/Berlin") from None

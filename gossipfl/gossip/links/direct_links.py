@@ -136,7 +136,7 @@ class DirectLinks:
         except Untrusted:
             attempts.foreign.add(link.peer)
             return None
-        except (PeerError, trio.TooSlowError):
+        except PeerError, trio.TooSlowError:
             return None
         if secure.remote_static != neighbour.key:
             attempts.foreign.add(link.peer)

@@ -54,7 +54,7 @@ class Handshakes:
         with trio.move_on_after(self._context.config.probe_timeout_s):
             try:
                 link = await transport.dial(address)
-            except (PeerError, ConfigError):
+            except PeerError, ConfigError:
                 return False
             async with self.contain(link, dialled=True):
                 secure, _ = await self.shake(link, Wish.PROBE)

@@ -1,6 +1,6 @@
 """Passes the messages about one model to the services of its job."""
 
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from attrs import frozen
 
@@ -28,8 +28,6 @@ from gossipfl.protocol.wire.releases import (
     ReleaseUpdate,
 )
 
-M_contra = TypeVar("M_contra", contravariant=True)
-
 
 class Exchanges(Protocol):
     """The service that runs exchanges: `Mixer`, or `SeedService` in front of it."""
@@ -50,13 +48,13 @@ class Exchanges(Protocol):
         """The link has ended."""
 
 
-class Spreader(Protocol[M_contra]):
+class Spreader[M](Protocol):
     """A service outside the engine that sends messages of its own over the links."""
 
     async def greet(self, neighbour: Neighbour) -> None:
         """The link is ready."""
 
-    async def handle(self, neighbour: Neighbour, message: M_contra) -> None:
+    async def handle(self, neighbour: Neighbour, message: M) -> None:
         """Process one message."""
 
 

@@ -95,7 +95,7 @@ class Neighbour:
     scope: trio.CancelScope = Factory(trio.CancelScope)
     ended: str | None = None
     assembler: Assembler = Factory(Assembler)
-    account: "NeighbourAccount | None" = None
+    account: NeighbourAccount | None = None
     since_s: float = field(init=False)
     id: Id = field(init=False)
     exchange: bytes = field(init=False)
@@ -195,7 +195,7 @@ class Neighbour:
         with suppress(PeerError):
             await self.send(message)
 
-    async def receive(self, note_fragment: Callable[["Neighbour"], None] | None = None) -> Message:
+    async def receive(self, note_fragment: Callable[[Neighbour], None] | None = None) -> Message:
         """Wait for the next whole message. A long one can take minutes on a slow link."""
         while True:
             message = self.assembler.add(await self.link.receive())
@@ -386,7 +386,7 @@ class Mesh:
             leaving.end("made room for one that has hardly any other link")
         return None
 
-    def part(self) -> "Mesh":
+    def part(self) -> Mesh:
         """An empty mesh, to which a further job adds those neighbours of this one that run it."""
         return Mesh(self._own_key, self._view, self._stale_s, 0)
 

@@ -43,7 +43,7 @@ class Peers:
     membership, relaying: the services that exchange messages about members and relayed links.
     """
 
-    def __init__(self, context: Context, topology: "Topology | None") -> None:
+    def __init__(self, context: Context, topology: Topology | None) -> None:
         config = context.config
         rng = context.rng
         seat = context.job.coordinator
@@ -132,7 +132,7 @@ class Peers:
         now_s = trio.current_time()
         self.book.note(record.instance, addresses, now_s=now_s, wait_s=0, reported=True)
 
-    def for_further_job(self) -> "Peers":
+    def for_further_job(self) -> Peers:
         """The same members and addresses, with a mesh of the job's own."""
         peers = copy(self)
         peers.mesh = self.mesh.part()

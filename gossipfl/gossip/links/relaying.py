@@ -188,7 +188,7 @@ class Relaying:
         nodes = [member for member in openers if member not in viewers]
         return len(nodes) < 2 * PAIRS_MAX and nodes.count(opener) < 2 * PAIRS_OF_ONE_MAX
 
-    async def _pump(self, frames: "trio.MemoryReceiveChannel[bytes]", there: End) -> None:
+    async def _pump(self, frames: trio.MemoryReceiveChannel[bytes], there: End) -> None:
         """Forward frames in order, as fast as the other end reads them."""
         async for frame in frames:
             try:

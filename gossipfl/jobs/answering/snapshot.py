@@ -30,7 +30,7 @@ class FixedModel:
     own: OwnModel | None = None
 
     @classmethod
-    def of_local(cls, model: TrainedModel, temperature: float = 1.0) -> "FixedModel":
+    def of_local(cls, model: TrainedModel, temperature: float = 1.0) -> FixedModel:
         """model: of a local definition, before the temperature."""
         own = OwnModel(model.manifest.model(), model.parameters, temperature)
         return cls(evolve(model, is_local=True), own)
@@ -51,7 +51,7 @@ class FixedModel:
         vector = self.base.parameters if self.own is None else self.own.vector
         return self.base.with_own(vector).outputs(features)
 
-    def translated(self, new: Manifest) -> "FixedModel | None":
+    def translated(self, new: Manifest) -> FixedModel | None:
         """See `translate`."""
         from gossipfl.answers.translating import translate  # most nodes never switch
 

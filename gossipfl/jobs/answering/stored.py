@@ -91,7 +91,7 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
         assert fixed is not None
         is_local = fixed.is_local
         fixed = stored_local.continued(fixed, new) if is_local else fixed.translated(new)
-    except (StateError, Untrusted):  # training had diverged, or the start is lost
+    except StateError, Untrusted:  # training had diverged, or the start is lost
         return {}
     if fixed is None:
         return {}

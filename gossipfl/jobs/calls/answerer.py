@@ -68,11 +68,11 @@ class Answerer:
     def model(self) -> UsableModel:
         return self._make_model()
 
-    def with_model(self, model: UsableModel) -> "Answerer":
+    def with_model(self, model: UsableModel) -> Answerer:
         """model: of the same schema."""
         return Answerer(model, self.reader, self._sure)
 
-    def corrected(self, units: Units, make_model: Callable[[], UsableModel]) -> "Answerer":
+    def corrected(self, units: Units, make_model: Callable[[], UsableModel]) -> Answerer:
         """That of this model with further units.  make_model: for rows that need the whole one."""
         other = copy.copy(self)
         other.assessor = self.assessor and self.assessor.with_units(units)

@@ -55,7 +55,7 @@ class Provisional:
             self._known = present, guesser
         return [None] * len(rows) if guesser is None else guesser.answer(rows)
 
-    def _fit(self) -> "_Guesser | None":
+    def _fit(self) -> _Guesser | None:
         stored = [result for part in self._store.read_parts(WINDOW) for result in part]
         lessons = [x for x in stored if x.readings and x.values[0] is not None]
         lessons.sort(key=lambda lesson: lesson.lesson_s)

@@ -198,7 +198,7 @@ def read_time(fields: Document, key: str, zone: tzinfo | None) -> float:
             time_s = timestamp(moment, zone)
     except DataError as error:
         raise Refusal(key, f"{error}: {_TIME_FORMS}") from None
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         pass
     if not DATED_FROM_S <= time_s < _SECONDS_MAX:
         raise Refusal(key, _TIME_FORMS)

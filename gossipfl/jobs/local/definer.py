@@ -251,7 +251,7 @@ class LocalDefiner:
             return None  # the cluster gets the same definition
         try:
             manifest = define_alone(definitions, self._manifest, self._data.read_tables)
-        except (ConfigError, DataError):  # the cluster's definer says why
+        except ConfigError, DataError:  # the cluster's definer says why
             return None
         if manifest is None or not is_table(manifest):
             return None

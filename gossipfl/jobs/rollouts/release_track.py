@@ -1,7 +1,7 @@
 """Releases of one subject: the core decides, this file stores, sends and reports."""
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, ClassVar, Final
 
 import trio
 
@@ -22,11 +22,10 @@ from gossipfl.runtime.state.saved import Kept, Saved
 if TYPE_CHECKING:
     from gossipfl.fleet.status import ReleaseStatus, StageStatus
 
-T = TypeVar("T")
 INTERVAL_S: Final = 1.0
 
 
-class Track(Generic[T]):
+class Track[T]:
     """Passes events to the core's `Rollout` and `Distribution`, and performs their effects.
 
     subject: prefix of event names, and of names in the store.
@@ -158,7 +157,7 @@ class Track(Generic[T]):
         if finding is not None:
             self._perform(self._distribution.report(self._sign(finding)))
 
-    def status(self) -> "ReleaseStatus | None":
+    def status(self) -> ReleaseStatus | None:
         """State of the newest release; None without one."""
         rollout = self._rollout
         release = rollout.release
@@ -179,7 +178,7 @@ class Track(Generic[T]):
             stages=[self._stage(number) for number in range(len(release.stages))],
         )
 
-    def _stage(self, number: int) -> "StageStatus":
+    def _stage(self, number: int) -> StageStatus:
         from gossipfl.fleet.status import StageStatus
 
         rollout = self._rollout

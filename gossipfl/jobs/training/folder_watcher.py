@@ -31,7 +31,7 @@ STREAM_REPORT_S: Final = 300.0
 
 def open_watchers(
     context: JobContext, inputs: TrainingData | None, open_late: OpenLate
-) -> Iterator["FolderWatcher"]:
+) -> Iterator[FolderWatcher]:
     """One for each machine that can get more rows."""
     if inputs is None:
         return

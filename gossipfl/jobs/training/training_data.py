@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import trio
@@ -47,7 +47,6 @@ HALF = "summed half"
 HALF_BYTES = 16
 
 ReplaceRows = Callable[[Dataset | None, Dataset | None], None]
-T = TypeVar("T")
 
 
 class TrainingData(Inputs):
@@ -170,7 +169,7 @@ class TrainingData(Inputs):
             return None
         return np.hstack([self.lesson_history(x).find_twins(rows, reader) for x in self.machines])
 
-    def lesson_history(self, machine: str) -> "LessonHistory":
+    def lesson_history(self, machine: str) -> LessonHistory:
         assert self._records is not None
         neighbours = self.machines.keys() - {machine}
         return self.machines[machine].lesson_history(self._records, neighbours)
@@ -421,17 +420,17 @@ class TrainingData(Inputs):
                 self._progress.announce("other rows may teach")
             self._publish(await self._run_blocking(self._summary))
 
-    async def read(self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
+    async def read[T](self, function: Callable[[Readings], T], machine: str = ONLY) -> T:
         """What a function finds in the rows of a machine, which do not change meanwhile."""
         return await self.hold(lambda: function(self._readings[machine]))
 
-    async def hold(self, function: Callable[[], T]) -> T:
+    async def hold[T](self, function: Callable[[], T]) -> T:
         """The result of a blocking function, during which no rows change."""
         async with self._using_rows(), self._bulk:
             result: T = await self._run_blocking(function)
             return result
 
-    async def glance(self, function: Callable[[], T]) -> T:
+    async def glance[T](self, function: Callable[[], T]) -> T:
         """Like `hold`, but the screen's findings can lack the rows that wait in its backlog."""
         async with self._changing, self._bulk:
             await self._follow_if_due()

@@ -65,7 +65,7 @@ class _Axis:
     step: float
 
     @classmethod
-    def of(cls, findings: Findings) -> "_Axis":
+    def of(cls, findings: Findings) -> _Axis:
         """It covers the fleet's changes, and has room on both sides of 0."""
         tested = [case.evidence for case in findings.cases if case.tested]
         changes = [x.change for each in tested for x in (each.errors, *each.by_date)]

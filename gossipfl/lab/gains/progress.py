@@ -2,15 +2,12 @@
 
 import sys
 from collections.abc import Generator, Sequence
-from typing import TypeVar
 
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
-Run = TypeVar("Run")
 
-
-def show_runs(runs: Sequence[tuple[str, Run]], *, logs: bool) -> Generator[Run, None, None]:
+def show_runs[Run](runs: Sequence[tuple[str, Run]], *, logs: bool) -> Generator[Run]:
     """Yields each run while its label is shown.  logs: print lines if there is no terminal."""
     console = Console(file=sys.stderr)
     label_column = TextColumn("{task.description}", markup=False)

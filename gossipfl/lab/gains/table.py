@@ -49,7 +49,7 @@ def _table(findings: Findings) -> Iterator[str]:
         rows.append((escaped(name), *["-"] * (len(headings) - 2), f"left out: {reason}"))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for name, *numbers, result in rows:
-        aligned = map(str.rjust, numbers, widths[1:])
+        aligned = map(str.rjust, numbers, widths[1:], strict=False)
         yield "  ".join([name.ljust(widths[0]), *aligned, result])
 
 

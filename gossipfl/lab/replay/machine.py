@@ -48,7 +48,7 @@ class Outlook:
     scores: Scores
     restless: Float32Array
 
-    def excused(self, others: Sequence["Outlook"]) -> list[float]:
+    def excused(self, others: Sequence[Outlook]) -> list[float]:
         """Unix time of the first anomaly in each hour that most other machines have, too."""
         lowered = discounted(self.times, self.scores, [other.restless for other in others])
         times = self.times[lowered.score < self.scores.score]

@@ -14,7 +14,7 @@ Validator = Any  # attrs types a validator as a callable of Any
 def checked(*validators: Validator) -> Validator:
     """Combines validators. Raises ConfigError if one of them fails."""
 
-    def validate(instance: object, attribute: "attrs.Attribute[Any]", value: object) -> None:
+    def validate(instance: object, attribute: attrs.Attribute[Any], value: object) -> None:
         try:
             for validator in validators:
                 validator(instance, attribute, value)

@@ -109,7 +109,7 @@ class Trace:
         return bool(self.switches)
 
     @classmethod
-    def of_sessions(cls, sessions: Iterable[Session]) -> "Trace":
+    def of_sessions(cls, sessions: Iterable[Session]) -> Trace:
         """A trace in which the nodes with sessions are online only during these, and all others
         always.
 

@@ -26,9 +26,7 @@ DEADLINE_INTERVALS: Final = 6.0
 class Client:
     """A node's link to the seed.  answered: called when the reply to an update has arrived."""
 
-    def __init__(
-        self, number: int, world: World, seed: "Seed", answered: Callable[[], None]
-    ) -> None:
+    def __init__(self, number: int, world: World, seed: Seed, answered: Callable[[], None]) -> None:
         self._number = number
         self._world = world
         self._seed = seed

@@ -54,7 +54,7 @@ class Grouped:
     resend_s: float
     faults: FaultScript
     quorum: float | None
-    nodes: list["GroupedNode"] = field(factory=list)
+    nodes: list[GroupedNode] = field(factory=list)
 
     def start(self, world: World) -> None:
         manifest = self.manifest

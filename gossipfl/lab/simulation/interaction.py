@@ -35,7 +35,7 @@ class NoRows(Rows):
     interaction: Interaction
 
     @classmethod
-    def of(cls, interaction: Interaction) -> "NoRows":
+    def of(cls, interaction: Interaction) -> NoRows:
         digest = np.array([[*sha256(interaction.code.encode()).digest()]], np.float32)
         name = interaction.code.partition("\n")[0]
         columns = ("",) * digest.size

@@ -93,7 +93,7 @@ class Vectors:
     average: Float32Array
 
     @classmethod
-    def copy_of(cls, replica: Replica) -> "Vectors":
+    def copy_of(cls, replica: Replica) -> Vectors:
         vectors = replica.parameters, replica.control, replica.anchored, replica.average
         return cls(*(vector.copy() for vector in vectors))
 

@@ -130,7 +130,7 @@ class ObjectRun:
         world = self._world
         members = [world.members[node] for node in world.honest]
         if len(replicas) == len(members):
-            return list(map(Candidate, replicas, members))
+            return list(map(Candidate, replicas, members, strict=False))
         chosen = members[:1] if self._are_alike else members
         return [Candidate(replicas[0], member) for member in chosen]
 

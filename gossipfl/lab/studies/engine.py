@@ -1,15 +1,13 @@
 """The interface of the places where simulations run."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from gossipfl.lab.studies.case_messages import run_case
 from gossipfl.lab.studies.study import Case
 
-Handle = TypeVar("Handle", bound=Hashable)
 
-
-class Engine(Protocol[Handle]):
+class Engine[Handle: Hashable](Protocol):
     """Runs cases, and returns the messages of each run (see case_messages.py).
 
     A handle identifies each run.

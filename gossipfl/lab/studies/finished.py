@@ -47,7 +47,7 @@ class FinishedRuns:
             if path.stat().st_size > RESULT_BYTES_MAX:
                 return None
             return read_message(path.read_bytes(), case, lambda point: None)
-        except (OSError, ValueError, TypeError, LookupError, cattrs.BaseValidationError):
+        except OSError, ValueError, TypeError, LookupError, cattrs.BaseValidationError:
             return None
 
     def keep(self, case: Case, message: bytes) -> None:

@@ -77,7 +77,7 @@ class Live:
         if len(cases) == 1:  # the preparation of many nodes takes long
             self._task(0, cases[0].experiment.rounds)
 
-    def __enter__(self) -> "Live":
+    def __enter__(self) -> Live:
         self._progress.start()
         return self
 

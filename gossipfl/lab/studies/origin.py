@@ -77,7 +77,7 @@ def find_commit() -> str | None:
                 timeout=GIT_TIMEOUT_S,
                 check=True,
             )
-        except (OSError, subprocess.SubprocessError):
+        except OSError, subprocess.SubprocessError:
             return None
         return found.stdout.strip() or None
     try:

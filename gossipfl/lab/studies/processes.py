@@ -21,7 +21,7 @@ class Processes:
     def __init__(self) -> None:
         self._running: dict[Connection, BaseProcess] = {}
 
-    def __enter__(self) -> "Processes":
+    def __enter__(self) -> Processes:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -41,7 +41,7 @@ class RayCluster:
         self._ray = load_extra("ray", "ray")
         self._address = address
 
-    def __enter__(self) -> "RayCluster":
+    def __enter__(self) -> RayCluster:
         started = {"include_dashboard": False} if self._address == "local" else {}
         try:
             self._ray.init(address=self._address, log_to_driver=False, **started)

@@ -2,14 +2,14 @@
 
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 
 from gossipfl.errors import GossipFLError
 from gossipfl.lab.simulation.experiment import Result
 from gossipfl.lab.simulation.measurement import Point
 from gossipfl.lab.studies.case_messages import read_message
-from gossipfl.lab.studies.engine import Engine, Handle
+from gossipfl.lab.studies.engine import Engine
 from gossipfl.lab.studies.finished import FinishedRuns
 from gossipfl.lab.studies.study import Case, Study
 
@@ -17,7 +17,7 @@ Report = Callable[[int, Point], None]
 Tick = Callable[[int, float], None]
 
 
-def run_all(
+def run_all[Handle: Hashable](
     cases: Sequence[Case],
     engine: Engine[Handle],
     workers: int | None = None,

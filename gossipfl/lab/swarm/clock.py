@@ -20,7 +20,7 @@ def clock_of(path: Path, true_clock: Callable[[], float]) -> Callable[[], float]
     def read() -> float:
         try:
             return true_clock() + float(path.read_text("ascii"))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return true_clock()
 
     return read

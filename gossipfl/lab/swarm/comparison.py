@@ -46,7 +46,7 @@ class Baselines:
         group_size: int | None,
         plan: ChurnPlan,
         own: OwnClasses,
-    ) -> "Baselines":
+    ) -> Baselines:
         """Raises ConfigError if one cannot run.
 
         names: with commas between them.  own: the swarm's classes, which "gossip" also uses.

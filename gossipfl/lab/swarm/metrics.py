@@ -80,4 +80,4 @@ def server_lines(result: Result) -> list[str]:
     if not rows:
         return []
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [f"{SERVER}:", *("  ".join(map(str.rjust, row, widths)) for row in rows)]
+    return [f"{SERVER}:", *("  ".join(map(str.rjust, row, widths, strict=False)) for row in rows)]

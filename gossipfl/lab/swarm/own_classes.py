@@ -18,7 +18,7 @@ class OwnClasses:
     rule: str | None = None
 
     @classmethod
-    def of(cls, scheme: str, selection: str | None, rule: str | None) -> "OwnClasses":
+    def of(cls, scheme: str, selection: str | None, rule: str | None) -> OwnClasses:
         """Raises ConfigError if one cannot be loaded."""
         check_own_codec(scheme)
         if rule is not None:

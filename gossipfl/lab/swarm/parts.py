@@ -30,7 +30,7 @@ class Parts:
     files: tuple[Path, ...]
     test: Dataset
     table: str
-    shares: "Shares"
+    shares: Shares
 
 
 @frozen

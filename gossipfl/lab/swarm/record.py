@@ -211,7 +211,7 @@ class Recorder:
         scores = [self._judge.score_view(view) for view in views]
         known = _known(scores)
         models = [view.parameters for view in views]
-        looks = tuple(map(self._look, views, scores, distances_from_mean(models)))
+        looks = tuple(map(self._look, views, scores, distances_from_mean(models), strict=False))
         point = Point(
             time_s=round(time_s, 3),
             rounds=slowest_rounds(views),

@@ -1,7 +1,7 @@
 """Runs a swarm until it has converged."""
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 import trio
 from attrs import evolve
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
     from gossipfl.lab.swarm.page import SwarmPage
     from gossipfl.lab.swarm.server_scores import ServerScores
 
-T = TypeVar("T")
 # A smaller relative decrease of the loss does not count as an improvement.
 GAIN: Final = 0.01
 PATIENCE_ROUNDS: Final = 40
@@ -71,7 +70,7 @@ class Convergence:
         return rounds >= max(self._rounds_min, self._best_round + PATIENCE_ROUNDS)
 
 
-async def run_swarm(
+async def run_swarm[T](
     swarm: Swarm,
     judge: Scores,
     convergence: Convergence,
@@ -79,8 +78,8 @@ async def run_swarm(
     title: str,
     at_end: Callable[[], Awaitable[T]],
     script: FaultScript = QUIET,
-    server: "ServerScores | None" = None,
-    page: "SwarmPage | None" = None,
+    server: ServerScores | None = None,
+    page: SwarmPage | None = None,
     churn: ChurnPlan | None = None,
 ) -> tuple[Result, list[View], T]:
     """Start all nodes, observe them until they have converged, and stop them.

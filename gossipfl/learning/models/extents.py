@@ -36,7 +36,7 @@ def extents(row: Row, batch: int) -> Extent:
     kind = row[layout.KIND]
     try:
         return _EXTENTS[kind](row, batch)
-    except (KeyError, Unfit):
+    except KeyError, Unfit:
         given = (row[layout.INPUTS], row[layout.OUTPUTS], row[layout.GEOMETRY :])
         raise LocalProtocolError(f"no layer of kind {kind} has the sizes {given}") from None
 

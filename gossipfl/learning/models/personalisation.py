@@ -25,7 +25,7 @@ PASSING: Final = (FakeQuantise, Dropout)
 STEPS_MAX: Final = 10_000
 
 
-def _check_steps(_: object, attribute: "attrs.Attribute[int]", value: object) -> None:
+def _check_steps(_: object, attribute: attrs.Attribute[int], value: object) -> None:
     if type(value) is not int or not 0 <= value <= STEPS_MAX:
         raise ConfigError(f"{attribute.name} is a whole number 0 to {STEPS_MAX}, not {value!r}")
 

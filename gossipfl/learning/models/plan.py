@@ -74,7 +74,7 @@ class Plan:
         """Number of entries in a row of targets."""
         return int(self.table[-1, layout.OUTPUTS])
 
-    def _check_layer(self, index: int, row: Row, learnt: "_Room", memory: "_Room") -> None:
+    def _check_layer(self, index: int, row: Row, learnt: _Room, memory: _Room) -> None:
         _, outputs = self._sizes(index, row)
         try:
             extent = extents(row, self.batch)
@@ -91,7 +91,7 @@ class Plan:
                 f"plan row {index}: the gradient of rounded data is not needed"
             )
 
-    def _check_loss(self, index: int, row: Row, memory: "_Room") -> None:
+    def _check_loss(self, index: int, row: Row, memory: _Room) -> None:
         inputs, targets = self._sizes(index, row)
         if row[layout.KIND] not in LOSSES or target_width(row[layout.KIND], inputs) != targets:
             raise LocalProtocolError(f"plan row {index}: not a loss, or a wrong target width")

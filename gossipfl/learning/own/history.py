@@ -168,7 +168,7 @@ class History:
         """The same rows in a fixed random order. Of sorted values, each part would lack a range."""
         return attrs.evolve(self, order=np.random.default_rng(0).permutation(self._sources))
 
-    def without_held(self) -> "History":
+    def without_held(self) -> History:
         """Only the rows that the shared model has learnt."""
         is_trained = ~self.is_held
         recent = int((is_trained & ~self.is_old).sum()) if self.recent else 0

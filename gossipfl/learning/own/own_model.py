@@ -77,8 +77,8 @@ class OwnModel:
     temperature: float = 1.0
     operations: int = 0
     uses_shared: bool = True
-    lone: Sequence["Term"] = ()
-    term: "Term | None" = None
+    lone: Sequence[Term] = ()
+    term: Term | None = None
     validated: Float32Array | None = None
     trusts_shared: bool = True
     claims: Claims | None = None
@@ -138,7 +138,7 @@ class Term:
         )
 
     @classmethod
-    def sum(cls, terms: Sequence["Term"]) -> Self:
+    def sum(cls, terms: Sequence[Term]) -> Self:
         """Their sum, without the units that no output uses."""
         heads = np.hstack([term.heads for term in terms])
         is_used = heads.any(0)

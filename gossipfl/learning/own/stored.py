@@ -23,6 +23,6 @@ def read_own(kept: Mapping[str, Any], spec: Sequential) -> OwnModel | None:
     try:
         own = OwnModel(spec, unpack_floats(packed), float(kept.get(OWN_TEMPERATURE) or 1.0))
         layers_for(spec, len(own.vector))
-    except (ValueError, TypeError, IndexError):  # the next fit replaces it
+    except ValueError, TypeError, IndexError:  # the next fit replaces it
         return None
     return own if np.isfinite(own.vector).all() and 0 < own.temperature < np.inf else None

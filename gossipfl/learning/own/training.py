@@ -236,7 +236,7 @@ class OwnTraining:
 
     def recall(
         self, rows: ModelRows, held: ModelRows | None, shared: Vector, now: Moment
-    ) -> "OwnTraining":
+    ) -> OwnTraining:
         """The candidates that the device had with these rows. They share the present weights."""
         past = OwnTraining(lambda: (rows, held), self._terms, self._drawn, self._teachers)
         past.weights = self.weights

@@ -43,7 +43,7 @@ class Changes:
     """The searches for one value, or for the logits of all classes."""
 
     def __init__(
-        self, grid: Grid, shifts: Float64Array, growths: Float32Array, noise: "_Noise"
+        self, grid: Grid, shifts: Float64Array, growths: Float32Array, noise: _Noise
     ) -> None:
         """growths: see `_growths`."""
         counts = grid.counts

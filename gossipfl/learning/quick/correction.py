@@ -47,7 +47,7 @@ class Correction:
     readings: Float64Array
     values: Float64Array
     bounds: Float64Array | None
-    lasting: "Correction | None" = None
+    lasting: Correction | None = None
 
     def outputs(self, readings: Float32Array) -> Float64Array:
         """f64[n, outputs] for f32[n, width]."""

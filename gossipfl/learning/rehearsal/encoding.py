@@ -93,7 +93,7 @@ class SummaryCodec:
         """The summaries that suit the schema. Invalid content has none."""
         try:
             return self._decode(msgpack.unpackb(content))
-        except (ValueError, msgpack.UnpackException, RemoteProtocolError):
+        except ValueError, msgpack.UnpackException, RemoteProtocolError:
             return []
 
     def _decode(self, fields: Any) -> list[Summary]:

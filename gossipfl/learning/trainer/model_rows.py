@@ -31,14 +31,14 @@ class ModelRows:
     def __len__(self) -> int:
         return len(self.features)
 
-    def take(self, places: NDArray[np.int64] | slice) -> "ModelRows":
+    def take(self, places: NDArray[np.int64] | slice) -> ModelRows:
         """The rows with these indices."""
         if isinstance(places, slice):
             return ModelRows(self.spec, self.features[places], self.targets[places], self.weighted)
         features = self.features.take(places, axis=0)  # faster than indexing
         return ModelRows(self.spec, features, self.targets.take(places, axis=0), self.weighted)
 
-    def where(self, is_chosen: NDArray[np.bool_]) -> "ModelRows":
+    def where(self, is_chosen: NDArray[np.bool_]) -> ModelRows:
         """The chosen rows. If they are the first ones, nothing is copied."""
         count = int(is_chosen.sum())
         return self.take(slice(count) if is_chosen[:count].all() else np.flatnonzero(is_chosen))

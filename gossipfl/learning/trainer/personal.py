@@ -118,7 +118,7 @@ class PersonalLearner:
     def adjust(self, settings: TrainingSettings) -> None:
         self._trainer.adjust(settings)
 
-    def fork(self, settings: TrainingSettings) -> "PersonalLearner":
+    def fork(self, settings: TrainingSettings) -> PersonalLearner:
         """A copy with its own private part, which starts with the values of this one."""
         forked = copy.copy(self)
         forked._trainer = self._trainer.fork(settings)

@@ -46,7 +46,7 @@ class _Trial:
         self.total += loss
         return self.total / self.fits if self.fits >= self.length else None
 
-    def following(self, *, failed: bool) -> "_Trial":
+    def following(self, *, failed: bool) -> _Trial:
         """The next trial, which is longer if a doubled limit was harmful."""
         longer = failed and self.before is not None
         return _Trial(length=min(2 * self.length, TRIAL_FITS_MAX) if longer else self.length)

@@ -193,7 +193,7 @@ class Trainer:
             self._prior_decay = decay
             self.rate_limit = self._rate_limit
 
-    def fork(self, settings: TrainingSettings) -> "Trainer":
+    def fork(self, settings: TrainingSettings) -> Trainer:
         """A copy with other settings, which uses the same rows in the same order."""
         forked = copy.copy(self)  # the shared objects are never changed
         forked.adjust(settings)

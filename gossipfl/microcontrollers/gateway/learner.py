@@ -104,7 +104,7 @@ class DeviceLearner(IdleLearner):
         """The reverse of `snapshot`. Raises StateError if the content is damaged."""
         try:
             samples = msgpack.unpackb(snapshot)
-        except (ValueError, msgpack.UnpackException):
+        except ValueError, msgpack.UnpackException:
             samples = None
         if type(samples) is not int or not 1 <= samples <= SAMPLES_MAX:
             raise StateError("the stored number of a device's samples is damaged")

@@ -85,7 +85,7 @@ class Uart(Wire):
                 termios.TCSANOW,
                 raw_settings(termios.tcgetattr(line), self._speed, termios.CS8),
             )
-        except (OSError, termios.error):
+        except OSError, termios.error:
             os.close(line)
             raise ConfigError(
                 f"{self.name} is not a serial port; name one such as /dev/ttyUSB0"
@@ -109,5 +109,5 @@ class Uart(Wire):
             while content:
                 await trio.lowlevel.wait_writable(line)
                 content = content[os.write(line, content) :]
-        except (OSError, trio.ClosedResourceError):
+        except OSError, trio.ClosedResourceError:
             raise Unreachable(f"{self.name} was unplugged") from None

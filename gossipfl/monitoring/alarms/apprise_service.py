@@ -93,7 +93,7 @@ def _check(url: str) -> str:
     return ""
 
 
-def _reason_of(done: "subprocess.CompletedProcess[bytes]") -> str:
+def _reason_of(done: subprocess.CompletedProcess[bytes]) -> str:
     if done.returncode:
         return f"Apprise ended with status {done.returncode}: pip install --upgrade apprise"
     return done.stdout.decode(errors="replace").strip()

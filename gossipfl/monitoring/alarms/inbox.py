@@ -29,7 +29,7 @@ class Inbox:
         self.news = trio.Event()
 
     @classmethod
-    def of(cls, listener: Listener) -> "Inbox":
+    def of(cls, listener: Listener) -> Inbox:
         found = next((each for each in listener.subscribers if isinstance(each, cls)), None)
         if found is None:
             listener.subscribers.append(found := cls())

@@ -20,7 +20,7 @@ def parse_command(payload: bytes) -> tuple[str, float | None, float | None]:
             raise ValueError
         text = payload.decode().strip()
         found = json.loads(text) if text[:1] in '{["' else {"word": text}
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise ConfigError(f"the command is not valid: {_FORM}") from None
     # With a misspelt "since", the word would go to the latest event.
     is_known = isinstance(found, dict) and found.keys() <= {"word", "since", "until"}
@@ -39,7 +39,7 @@ def _time(command: dict[str, Any], key: str) -> float | None:
             time_s = timestamp(then, present_zone())
         else:
             time_s = float(text)
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         time_s = math.nan
     if not math.isfinite(time_s):
         raise ConfigError(

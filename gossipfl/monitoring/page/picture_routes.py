@@ -45,7 +45,7 @@ def picture_routes(album: Album) -> Routes:
     async def frame(camera: Camera, request: Request) -> Response:
         try:
             region = parse_region(request.query["region"])
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             rule = f"within the picture, and has at least {REGION_MIN:.0%} of its width and height"
             return say(HTTPStatus.BAD_REQUEST, f"A region lies {rule}.")
         return await report(album.frame(camera, region))

@@ -71,7 +71,7 @@ def has_fault_columns(path: Path) -> bool:
     """Whether a heading announces the words of faults."""
     try:
         (_, headings), *_ = _rows(path) or [(0, [])]
-    except (DataError, StateError):  # a workbook, or too large
+    except DataError, StateError:  # a workbook, or too large
         return False
     return bool(_places("word", [key_of(each) for each in headings]))
 

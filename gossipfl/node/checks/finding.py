@@ -20,6 +20,6 @@ class Finding:
     text: str
     remedy: str = ""
 
-    def of(self, machine: str) -> "Finding":
+    def of(self, machine: str) -> Finding:
         """With the name of the machine, if the device has several."""
         return evolve(self, text=f"{machine}: {self.text}") if machine else self

@@ -44,7 +44,7 @@ class Joiner:
         return self.join
 
     async def try_first(
-        self, limit_s: float = FIRST_S, run_blocking: "RunBlocking" = trio.to_thread.run_sync
+        self, limit_s: float = FIRST_S, run_blocking: RunBlocking = trio.to_thread.run_sync
     ) -> bool:
         """Returns whether the device can start as a member. Otherwise an `Applicant` continues.
 
@@ -57,7 +57,7 @@ class Joiner:
         with trio.move_on_after(limit_s) as attempt:
             try:
                 await join.ask(self.say)
-            except (Unreachable, Untrusted):
+            except Unreachable, Untrusted:
                 # A device that has worked goes on. Its next attempt shows the refusal as a problem.
                 if self.goes_on and (home.unadmitted.exists() or home.admission.exists()):
                     return False

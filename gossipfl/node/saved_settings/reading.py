@@ -36,7 +36,7 @@ class SavedSettings:
     events: str | None = field(default=None, validator=optional(in_(("text", "json", "none"))))
     secrets: tuple[str, ...] = field(default=(), validator=deep_iterable(in_(KEYS)))
 
-    def overridden(self, given: Mapping[str, Any]) -> "SavedSettings":
+    def overridden(self, given: Mapping[str, Any]) -> SavedSettings:
         """What remains beside these settings. Any source or task replaces the saved one."""
         replaced = set(given)
         for alternatives in (SOURCES, ("anomalies", "target")):

@@ -16,7 +16,7 @@ def advise_backup(directory: Path) -> str | None:
     try:
         if (directory / BACKED_UP).exists() or len(Operator(directory).devices) < 2:
             return None
-    except (StateError, OSError):  # the node reports a damaged directory
+    except StateError, OSError:  # the node reports a damaged directory
         return None
     return (
         "only this device has the cluster's signing key: run "

@@ -23,7 +23,7 @@ CHIPS: Final = "chips.json"
 SINGLE: Final = "single "
 
 
-def note_served_chips(operator: Operator, device: "Device") -> None:
+def note_served_chips(operator: Operator, device: Device) -> None:
     """Call `note_chips` with those among the present members."""
     agent = device.agent
     records = (each.record for each in agent.peers.overlay.members) if agent else ()
@@ -69,5 +69,5 @@ def _read(operator: Operator) -> set[str]:
     try:
         keys: Sequence[object] = json.loads(read_present(path, BYTES_MAX) or "[]")
         return set(map(str, keys))
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         raise StateError(f"{path} is damaged: delete it") from None

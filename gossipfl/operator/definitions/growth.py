@@ -212,7 +212,7 @@ class Growth:
         try:
             stored = json.loads(read_present(path, SPENT_BYTES_MAX) or "{}")
             return {int(key): (int(count), int(names)) for key, (count, names) in stored.items()}
-        except (ValueError, TypeError, AttributeError):
+        except ValueError, TypeError, AttributeError:
             raise StateError(f"{path} is damaged: delete it") from None
 
     def _refuse(self, member: Member, reason: str) -> None:

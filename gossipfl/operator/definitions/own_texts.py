@@ -4,7 +4,6 @@ Texts from offers and requests need none of this, because their devices have dec
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -19,8 +18,6 @@ from gossipfl.operator.definitions.proposing import spell_column
 from gossipfl.operator.definitions.task_list import Task, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator
 from gossipfl.tasks.draft_options import Declared, Options
-
-A = TypeVar("A", bound=Agreement | None)
 
 
 def hiding_of(operator: Operator, named: Collection[str]) -> Hiding:
@@ -57,7 +54,7 @@ def hide_in_example(
     return hiding, {name: hiding.outline(offer) for name, offer in offers.items()}
 
 
-def hide_in_manifest(hiding: Hiding, manifest: A) -> A:
+def hide_in_manifest[A: Agreement | None](hiding: Hiding, manifest: A) -> A:
     if not isinstance(manifest, Manifest):
         return manifest
     return evolve(manifest, schema=hiding.schema(manifest.schema))

@@ -198,7 +198,7 @@ class Book:
             if content["cluster"] != self.operator.cluster_id.hex():
                 return []
             return [_decode(row) for row in content["invitations"]]
-        except (ValueError, TypeError, KeyError, OverflowError, ConfigError):
+        except ValueError, TypeError, KeyError, OverflowError, ConfigError:
             raise StateError(f"{self._path} is damaged: delete it, and invite again") from None
 
     def _write(self, invitations: Sequence[Issued]) -> None:

@@ -335,5 +335,5 @@ def _read_history(operator: Operator) -> set[Keys]:
     try:
         listed = json.loads(read_present(path, ledger.BYTES_MAX) or b"[]")
         return {frozenset(map(bytes.fromhex, each)) for each in listed}
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise StateError(f"{path} is damaged: restore a copy, or delete it") from None

@@ -27,7 +27,7 @@ DECODED_MAX: Final = 1e5
 ENTRY_BYTES_MAX: Final = 8
 HEADER_BYTES_MAX: Final = 24
 
-CODECS: Final["Registry[Codec]"] = Registry("codec", "gossipfl.codecs", f"{__name__}:Codec", {})
+CODECS: Final[Registry[Codec]] = Registry("codec", "gossipfl.codecs", f"{__name__}:Codec", {})
 
 
 class Codec(ABC):

@@ -14,7 +14,7 @@ Combine = Callable[[NDArray[np.float32], Floats], Floats]
 # Leaves room for the model to which a result is added.
 STEP_MAX: Final = np.finfo(np.float32).max / 2
 
-PLUGIN_RULES: Final["Registry[Rule]"] = Registry("rule", "gossipfl.rules", f"{__name__}:Rule", {})
+PLUGIN_RULES: Final[Registry[Rule]] = Registry("rule", "gossipfl.rules", f"{__name__}:Rule", {})
 
 
 class Rule(ABC):

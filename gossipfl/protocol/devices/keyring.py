@@ -39,7 +39,7 @@ class Keyring:
         """Whether the one-time code was used."""
         return self.identity.epoch > 0
 
-    def open(self, head: Head, frame: bytes) -> tuple["Keyring", Identity, bytes]:
+    def open(self, head: Head, frame: bytes) -> tuple[Keyring, Identity, bytes]:
         """The new keyring after a frame, the identity for the reply, and the message.
 
         Raises Untrusted for a frame with an unknown or old key, a repeated frame, or one of another
@@ -66,7 +66,7 @@ class Keyring:
             f"device {head.id.hex()}: key {head.epoch} is not in use{advice if unknown else ''}"
         )
 
-    def grant(self, device: bytes, gateway: bytes) -> "Keyring":
+    def grant(self, device: bytes, gateway: bytes) -> Keyring:
         """The keyring with the next key, derived from random bytes of both ends. It replaces an
         earlier granted key.
 
@@ -102,7 +102,7 @@ def decode_keyring(content: bytes) -> Keyring:
         _check(_is_key(key) and (granted is None or (_is_key(granted) and epoch < EPOCH_MAX)))
         following = None if granted is None else Identity(device, epoch + 1, granted)
         return Keyring(Identity(device, epoch, key), following, counter, bool(more))
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         raise StateError("a device's keys are damaged: enrol it again") from None
 
 

@@ -30,7 +30,7 @@ class Identity:
     epoch: int
     key: bytes = field(repr=False)
 
-    def next(self, device: bytes, gateway: bytes) -> "Identity":
+    def next(self, device: bytes, gateway: bytes) -> Identity:
         """The identity with the next key, derived from random bytes of both ends.
 
         Raises LocalProtocolError after the last epoch. Then the device must be enrolled again.

@@ -82,7 +82,7 @@ class Uploads:
                 raise ValueError
             self._rows = self._limited(self._read(rows)) if rows else self._rows[:0]
             self.wanted = wanted
-        except (ValueError, TypeError, msgpack.UnpackException, RemoteProtocolError):
+        except ValueError, TypeError, msgpack.UnpackException, RemoteProtocolError:
             raise StateError(
                 "a device's samples are damaged: delete them, and it sends them again"
             ) from None

@@ -1,14 +1,13 @@
 """The neighbour with which a node exchanges next, and the weight of nodes that only follow."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 
 from gossipfl.protocol.gossip.health import CLAIM_ALL, CLAIM_ONE
 from gossipfl.protocol.gossip.link import Applied
 
-T = TypeVar("T")
 # Share of the exchanges that a node keeps for neighbours that train, if there are any. The others
 # also open exchanges themselves.
 TRAINING: Final = 0.75
@@ -16,7 +15,7 @@ TRAINING: Final = 0.75
 GUESSES: Final = 4
 
 
-def choose_neighbour(
+def choose_neighbour[T](
     neighbours: Sequence[T], is_ready: Callable[[T], bool], rng: np.random.Generator
 ) -> T | None:
     """One of the neighbours that are ready for an exchange, each equally likely, or None.
@@ -31,7 +30,7 @@ def choose_neighbour(
     return ready[int(rng.random() * len(ready))] if ready else None
 
 
-def prefer_training(
+def prefer_training[T](
     neighbours: Sequence[T], follows: Callable[[T], bool], rng: np.random.Generator
 ) -> Sequence[T]:
     """The neighbours to choose from: mostly only those that train.

@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import numpy as np
 from attrs import frozen
@@ -11,9 +11,8 @@ from gossipfl.common.plugins import Given, Registry
 from gossipfl.protocol.gossip.history import History
 from gossipfl.protocol.gossip.scheme import Scheme
 
-T = TypeVar("T")
 RANDOM: Final = "random"
-SELECTIONS: Final["Registry[Selection]"] = Registry(
+SELECTIONS: Final[Registry[Selection]] = Registry(
     "selection",
     "gossipfl.selections",
     f"{__name__}:Selection",
@@ -40,7 +39,7 @@ class Peer:
     delta_norm: float
 
     @classmethod
-    def of(cls, name: str, history: History, scheme: Scheme, now_s: float) -> "Peer":
+    def of(cls, name: str, history: History, scheme: Scheme, now_s: float) -> Peer:
         idle_s = now_s - history.time_s
         norm = history.delta_norm(scheme)
         return cls(name=name, rows=history.rows, idle_s=idle_s, delta_norm=norm)
@@ -74,7 +73,7 @@ class Selector:
         self._selection = self._plugin.create()
         self._rng = rng
 
-    def choose(self, drawn: T, ready: Iterable[T], describe: Callable[[T], Peer]) -> T:
+    def choose[T](self, drawn: T, ready: Iterable[T], describe: Callable[[T], Peer]) -> T:
         """The neighbour that the selection chooses.
 
         drawn: the result of `choose_neighbour`. It comes first, so the default takes it.

@@ -6,7 +6,7 @@ An answer can be the difference to an entry that both have, if this is shorter.
 
 from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import chain
-from typing import Any, Final, Generic, Protocol, Self, TypeVar
+from typing import Any, Final, Protocol, Self
 
 from attrs import Factory, define
 
@@ -42,10 +42,7 @@ class Spreadable(Protocol):
     def pack(self, reference: Self | None, /) -> bytes: ...
 
 
-E = TypeVar("E", bound=Spreadable)
-
-
-class EntrySet(Protocol[E]):
+class EntrySet[E: Spreadable](Protocol):
     """The entries of a node: a `MomentSet` or a `SummarySet`."""
 
     def entries(self) -> Sequence[E]: ...
@@ -78,7 +75,7 @@ class Contact:
     reference: Any = None
 
 
-class Spreading(Generic[E]):
+class Spreading[E: Spreadable]:
     """Decides what to send to which neighbour."""
 
     def __init__(self, entries: EntrySet[E]) -> None:

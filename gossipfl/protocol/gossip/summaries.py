@@ -93,7 +93,7 @@ class Entry:
     def encode(self) -> bytes:
         return self.signed
 
-    def pack(self, reference: "Entry | None", /) -> bytes:
+    def pack(self, reference: Entry | None, /) -> bytes:
         """A signed entry has no shorter form."""
         return self.signed
 

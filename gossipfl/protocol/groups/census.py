@@ -145,7 +145,7 @@ class Census:
         is_due = has_grown(self.seen, seen) or not self.edition or self.is_idle
         return self.edition + 1 if is_due and self.edition < EDITION_MAX else 0
 
-    def contributing(self, edition: int, rows: Summary, others_repeat: bool = False) -> "Census":
+    def contributing(self, edition: int, rows: Summary, others_repeat: bool = False) -> Census:
         """With the numbers for this edition, which must be on offer.
 
         others_repeat: then only this seat would differ from the sum of their former group.
@@ -163,7 +163,7 @@ class Census:
             squares = [Fraction(float(v)) + m * m for m, v in zip(means, own.variance, strict=True)]
             values += [own.count, *(own.count * each for each in (*means, *squares))]
         formats = _formats(0 if own is None else len(own.mean))
-        numbers = _joined(map(_fixed, values, formats), formats)
+        numbers = _joined(map(_fixed, values, formats, strict=False), formats)
         counted = self.counted
         if rows.readings is not None:
             blank = find_blank(counted, rows.readings) | others_repeat
@@ -173,11 +173,11 @@ class Census:
             self.group, edition, rows.samples, rows.seen, numbers, self.totals, self.added, counted
         )
 
-    def idling(self, edition: int, inputs: int) -> "Census":
+    def idling(self, edition: int, inputs: int) -> Census:
         """With zeros for this edition."""
         return attrs.evolve(self, edition=edition, numbers=bytes(census_bytes(inputs)))
 
-    def knowing(self, totals: Totals, rows: Summary) -> "Census":
+    def knowing(self, totals: Totals, rows: Summary) -> Census:
         """With these totals, unless it has newer ones."""
         if totals.edition < self.edition:
             return self
@@ -194,7 +194,7 @@ class Census:
         kept = attrs.evolve(totals, rehearsed=())
         return attrs.evolve(known, numbers=b"", sums=b"", totals=kept.encode())
 
-    def with_noise(self, random_bytes: Callable[[int], bytes]) -> "Census":
+    def with_noise(self, random_bytes: Callable[[int], bytes]) -> Census:
         """What it sends: with noise in each blank input.
 
         The noise in a sum is uniform. That in the squares is so large and negative that the host

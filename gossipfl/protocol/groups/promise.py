@@ -86,7 +86,7 @@ class Steps:
     total: int
     with_rows: int
 
-    def after(self, made: int) -> "Steps":
+    def after(self, made: int) -> Steps:
         return Steps(max(0, self.total - made), max(0, self.with_rows - made))
 
 

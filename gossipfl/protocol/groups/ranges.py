@@ -118,7 +118,7 @@ def read_state(packed: bytes) -> RangeState:
         calls = RangesWanted(*wanted), RangesWanted(*answered)
         if len(calls[0].nonces) == 1:
             return RangeState(*calls, tuple(Share(*each) for each in shares))
-    except (ValueError, TypeError, msgpack.UnpackException):
+    except ValueError, TypeError, msgpack.UnpackException:
         pass
     raise RemoteProtocolError("sent malformed shares of ranges")
 
@@ -170,7 +170,7 @@ class RangeSeat:
         self,
         call: RangesWanted,
         shared: Shared,
-        masks: "Masks",
+        masks: Masks,
         columns: Mapping[str, Sequence[Series]],
     ) -> Shared:
         """With new shares for those columns of the call that are due."""

@@ -121,7 +121,7 @@ def read_answer(frame: bytes) -> tuple[Verdict, list[int]]:
     try:
         number, length = _ANSWER.unpack(frame)
         verdict = Verdict(number)
-    except (struct.error, ValueError):
+    except struct.error, ValueError:
         raise RemoteProtocolError("its answer is unknown to this version of gossipfl") from None
     if length > JOIN_FILE_MAX or bool(length) != (verdict is Verdict.ADMITTED):
         raise RemoteProtocolError(f"its answer announces a join file of {length} bytes")

@@ -94,7 +94,7 @@ def read_invitation(text: str) -> Invitation:
             role=next((word for word in words if word in ROLES), PEER),
             replaces=_REPLACES in words,
         )
-    except (ValueError, ConfigError):
+    except ValueError, ConfigError:
         raise ConfigError(MISTYPED) from None
     if write_invitation(invitation) != text:
         raise ConfigError(MISTYPED)

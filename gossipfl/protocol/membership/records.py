@@ -46,7 +46,7 @@ def id_of(public_key: bytes) -> Id:
     return hashlib.blake2b(public_key, digest_size=32).digest()[:ID_BYTES]
 
 
-def _check_addresses(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+def _check_addresses(_: object, attribute: attrs.Attribute[Any], value: Any) -> None:
     if not isinstance(value, tuple) or len(value) > ADDRESSES_MAX:
         raise ConfigError(f"at most {ADDRESSES_MAX} {attribute.name} are allowed")
     if not all(isinstance(each, str) and _ADDRESS.fullmatch(each) for each in value):

@@ -60,7 +60,7 @@ class Settings:
         if self.probe_timeout_s >= self.probe_interval_s:
             raise ConfigError("probe_timeout_s must be shorter than probe_interval_s")
 
-    def within(self, bytes_per_day: float) -> "Settings":
+    def within(self, bytes_per_day: float) -> Settings:
         """The same settings with longer intervals, if membership would exceed its SHARE of
         `bytes_per_day`.
         """

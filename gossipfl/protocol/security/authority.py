@@ -35,12 +35,12 @@ class Authority:
     _signing_key: SigningKey = attrs.field(repr=False)
 
     @classmethod
-    def create(cls) -> "Authority":
+    def create(cls) -> Authority:
         """The authority of a new cluster, with a random key."""
         return cls(SigningKey(new_secret("authority key")))
 
     @classmethod
-    def from_seed(cls, seed: bytes) -> "Authority":
+    def from_seed(cls, seed: bytes) -> Authority:
         """A stored authority. Raises ConfigError unless `seed` has 32 bytes."""
         check_size("authority seed", seed, SEED_BYTES, SEED_BYTES)
         return cls(SigningKey(seed))

@@ -26,7 +26,7 @@ _TIME_MAX_S = 2**40  # far beyond any date, and within 64 bits
 NAME = re.compile(r"[A-Za-z0-9_.-]{1,63}")
 
 
-def _check_name(instance: object, attribute: "attrs.Attribute[str]", value: str) -> None:
+def _check_name(instance: object, attribute: attrs.Attribute[str], value: str) -> None:
     if not isinstance(value, str) or not NAME.fullmatch(value):
         raise ConfigError(
             "name must be 1 to 63 letters (a to z, A to Z), digits, hyphens, underscores or dots"
@@ -34,7 +34,7 @@ def _check_name(instance: object, attribute: "attrs.Attribute[str]", value: str)
 
 
 def _check_roles(
-    instance: object, attribute: "attrs.Attribute[tuple[str, ...]]", value: tuple[str, ...]
+    instance: object, attribute: attrs.Attribute[tuple[str, ...]], value: tuple[str, ...]
 ) -> None:
     listed = isinstance(value, tuple) and tuple(role for role in ROLES if role in value)
     if not listed or listed != value:

@@ -1,14 +1,12 @@
 """Checked fields of security records, and their encoding as msgpack arrays."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import attrs
 import msgpack
 
 from gossipfl.errors import ConfigError, Untrusted
 
-Record = TypeVar("Record")
 BytesValidator = Callable[[object, "attrs.Attribute[bytes]", bytes], None]
 IntValidator = Callable[[object, "attrs.Attribute[int]", int], None]
 
@@ -16,7 +14,7 @@ IntValidator = Callable[[object, "attrs.Attribute[int]", int], None]
 def sized(low: int, high: int) -> BytesValidator:
     """An attrs validator for bytes with a length from low to high. It raises ConfigError."""
 
-    def check(instance: object, attribute: "attrs.Attribute[bytes]", value: bytes) -> None:
+    def check(instance: object, attribute: attrs.Attribute[bytes], value: bytes) -> None:
         check_size(attribute.name, value, low, high)
 
     return check
@@ -25,7 +23,7 @@ def sized(low: int, high: int) -> BytesValidator:
 def whole(low: int, high: int) -> IntValidator:
     """An attrs validator for integers from low to high. It raises ConfigError."""
 
-    def check(instance: object, attribute: "attrs.Attribute[int]", value: int) -> None:
+    def check(instance: object, attribute: attrs.Attribute[int], value: int) -> None:
         check_whole(attribute.name, value, low, high)
 
     return check
@@ -49,7 +47,7 @@ def pack(*fields: object) -> bytes:
     return bytes(msgpack.packb(fields))
 
 
-def unpack(
+def unpack[Record](
     what: str,
     body: bytes,
     make: Callable[..., Record],

@@ -36,7 +36,7 @@ class DeviceKey:
         return crypto_scalarmult_base(self.secret)
 
     @classmethod
-    def generate(cls) -> "DeviceKey":
+    def generate(cls) -> DeviceKey:
         return cls(new_secret("device key"))
 
 
@@ -55,7 +55,7 @@ def decode_public(text: str) -> bytes:
     try:
         key = base64.urlsafe_b64decode(text[len(_PREFIX) :] + "==")[:KEY_BYTES]
         intact = encode_public(key) == text  # base64 ignores unknown characters
-    except (ValueError, ConfigError):
+    except ValueError, ConfigError:
         intact = False
     if not intact:
         raise ConfigError("the device key has a typo: copy it again from the device")

@@ -43,7 +43,7 @@ class Session:
     handshake_hash: bytes  # identifies this session (channel binding)
     remote_static: bytes
     _next_nonce: int = 0
-    _received: "_ReplayWindow" = Factory(lambda: _ReplayWindow())
+    _received: _ReplayWindow = Factory(lambda: _ReplayWindow())
 
     def seal(self, plaintext: bytes) -> bytes:
         """The next encrypted frame. Raises LocalProtocolError above PLAINTEXT_MAX bytes."""

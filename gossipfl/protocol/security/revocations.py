@@ -27,7 +27,7 @@ REJOIN = (
 
 
 def _check_serials(
-    instance: object, attribute: "attrs.Attribute[frozenset[int]]", value: frozenset[int]
+    instance: object, attribute: attrs.Attribute[frozenset[int]], value: frozenset[int]
 ) -> None:
     if len(value) > SERIALS_MAX:
         raise ConfigError(
@@ -44,11 +44,11 @@ class RevocationList:
     version: int = attrs.field(default=0, validator=whole(0, VERSION_MAX))
     serials: frozenset[int] = attrs.field(default=frozenset(), validator=_check_serials)
 
-    def adding(self, *serials: int) -> "RevocationList":
+    def adding(self, *serials: int) -> RevocationList:
         """The next version, which also revokes these serials. Raises ConfigError if it is full."""
         return RevocationList(self.version + 1, self.serials.union(serials))
 
-    def uniting(self, other: "RevocationList") -> "RevocationList":
+    def uniting(self, other: RevocationList) -> RevocationList:
         """The higher version with the serials of both lists. Raises ConfigError if it is full."""
         return RevocationList(max(self.version, other.version), self.serials | other.serials)
 
@@ -73,7 +73,7 @@ class KnownRevocations:
     united: RevocationList
 
     @classmethod
-    def open(cls, signed: tuple[bytes, ...], authority: bytes) -> "KnownRevocations":
+    def open(cls, signed: tuple[bytes, ...], authority: bytes) -> KnownRevocations:
         """The lists that are needed. Raises Untrusted unless the authority signed all of them."""
         opened = [(open_revocations(blob, authority=authority), blob) for blob in signed]
         opened.sort(key=lambda pair: _rank(pair[0]), reverse=True)

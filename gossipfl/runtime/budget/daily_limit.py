@@ -61,7 +61,7 @@ class DailyLimit:
             return Ledger(), 0.0
         try:
             (stored_s, debt), *slots = _ENTRY.iter_unpack(read_bytes(self._path))
-        except (StateError, struct.error, ValueError):
+        except StateError, struct.error, ValueError:
             self._report(f"{self._path} is damaged or unreadable")
             return Ledger(), 0.0
         wall_s = self._wall_clock()

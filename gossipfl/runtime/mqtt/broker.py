@@ -112,7 +112,7 @@ class Broker:
             )
         return host, port
 
-    def tls(self) -> "ssl.SSLContext | None":
+    def tls(self) -> ssl.SSLContext | None:
         """The context that checks the broker's certificate; None with `plain`.
 
         Raises ConfigError if a file contains no certificate or key, or the key has a passphrase.

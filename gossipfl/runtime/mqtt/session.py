@@ -32,7 +32,7 @@ _WRONG_TIME: Final = (9, 10)
 class NotTrusted(PeerError):
     """The broker's certificate is not valid for this client."""
 
-    def __init__(self, cause: "ssl.SSLCertVerificationError") -> None:
+    def __init__(self, cause: ssl.SSLCertVerificationError) -> None:
         reason = cause.verify_message.rstrip(".")
         super().__init__(f"the broker's certificate is not valid: {reason}")
         self._code = cause.verify_code
@@ -114,7 +114,7 @@ class BrokerSession:
         """
         try:
             await self._outgoing.send(content)
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             raise Unreachable("the connection to the MQTT broker was lost") from None
 
     async def subscribe(self, pattern: str) -> None:

@@ -67,7 +67,7 @@ class Journal:
         self._queue.append(item)
         self._work.set()
 
-    def prefixed(self, prefix: str) -> "Journal":
+    def prefixed(self, prefix: str) -> Journal:
         """The same queue, in which `put` begins the name of each `Kept` with this text."""
         return cast("Journal", _Prefixed(self, prefix))
 

@@ -32,7 +32,7 @@ class MaintenanceFile:
             return ()
         try:
             return from_json(Windows, json.loads(content))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise StateError(
                 f"{self._path} is damaged, so rows of earlier maintenance are learnt: restore it "
                 "from a backup, or delete it"

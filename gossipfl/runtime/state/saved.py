@@ -132,7 +132,7 @@ class Saved:
     kept: dict[str, Any] = Factory(dict)
 
     @property
-    def carried(self) -> "Carried | None":
+    def carried(self) -> Carried | None:
         """The model to begin with, if none is stored. See `carried.py`."""
         if self.model is not None or not (found := self.kept.get(CARRIED)):
             return None
@@ -147,7 +147,7 @@ class Saved:
         known += [self.rows[-1].position] if self.rows else []
         return max(known, default=0)
 
-    def prefixed(self, prefix: str) -> "Saved":
+    def prefixed(self, prefix: str) -> Saved:
         """With only the values that were kept through `Journal.prefixed`."""
         own = (name for name in self.kept if name.startswith(prefix))
         kept = {name.removeprefix(prefix): self.kept[name] for name in own}

@@ -24,7 +24,7 @@ def read_stamp(directory: Path) -> Stamp | None:
     path = directory / FILE
     try:
         return read_bytes(path), system.changed_ns(path)
-    except (StateError, OSError):
+    except StateError, OSError:
         return None
 
 

@@ -255,7 +255,7 @@ def _redirected(place: WebAddress, location: str) -> WebAddress:
     location = quote(location, safe=string.punctuation, encoding="latin-1")
     try:
         found = parse_url(urljoin(f"{scheme}://{place.authority}{place.target}", location)).place
-    except (ConfigError, ValueError):
+    except ConfigError, ValueError:
         raise RemoteProtocolError("it redirects to an invalid address; check the path") from None
     if place.has_tls and not found.has_tls:
         raise Unreachable(

@@ -46,7 +46,7 @@ class Answer:
     result: Any = None
     error: str = TIMEOUT
 
-    async def within(self, seconds: float) -> "Answer":
+    async def within(self, seconds: float) -> Answer:
         with trio.move_on_after(seconds):
             await self.arrived.wait()
         return self
@@ -72,7 +72,7 @@ class Connection:
         await self._send(events.Request(place.authority, place.target, extra_headers=[USER_AGENT]))
         try:
             answer = await self._next_event()
-        except (Unreachable, RemoteProtocolError):
+        except Unreachable, RemoteProtocolError:
             return None
         return answer.status_code if isinstance(answer, events.RejectConnection) else SWITCHED
 
@@ -162,7 +162,7 @@ class Connection:
             return failed | {"id": int(found[1])} if found else {}
         try:
             return as_mapping(json.loads("".join(parts)))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise RemoteProtocolError(NOT_HOME_ASSISTANT) from None
 
     async def _next_event(self) -> events.Event:
@@ -176,7 +176,7 @@ class Connection:
                 self._events.extend(self._socket.events())
             except GONE as error:
                 raise Unreachable(f"the connection is lost: {reason_of(error)}") from None
-            except (ProtocolError, UnicodeError):
+            except ProtocolError, UnicodeError:
                 raise RemoteProtocolError(NOT_HOME_ASSISTANT) from None
         return self._events.popleft()
 

@@ -226,6 +226,6 @@ def number(given: object) -> float | None:
         return None
     try:
         value = float(given)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return value if math.isfinite(value) else None

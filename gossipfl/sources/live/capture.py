@@ -103,7 +103,7 @@ class Capture:
             self._filling = able[0]
             able[0].missing_since_s = max(self._began_s - history_days * DAY_S, output.last_s)
 
-    async def run(self, seconds: float | None, *others: "Capture") -> None:
+    async def run(self, seconds: float | None, *others: Capture) -> None:
         """Raises OSError and ConfigError if the output fails. A history can take longer.
 
         others: those of further machines, which use the same connections.

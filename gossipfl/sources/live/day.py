@@ -102,7 +102,7 @@ class Day:
     rows: dict[float, list[str]] = Factory(dict)
 
     @classmethod
-    def decode(cls, content: bytes) -> "Day":
+    def decode(cls, content: bytes) -> Day:
         """Raises ValueError if another program has written the file."""
         text = whole_lines(content).decode().removeprefix(_MARK)
         try:
@@ -125,7 +125,7 @@ class Day:
         rows = sorted(self.rows.items())
         return [(time_s, dict(zip(self.headings, row, strict=False))) for time_s, row in rows]
 
-    def contains(self, earlier: "Day") -> bool:
+    def contains(self, earlier: Day) -> bool:
         """Whether `merge` can have made this of an earlier one."""
         pairs = zip(earlier.headings, self.headings, strict=False)
         if len(earlier.headings) > len(self.headings) or not all(b.startswith(a) for a, b in pairs):

@@ -7,7 +7,7 @@ from gossipfl.sources.live.driver import History, Sensor, Sink, Value
 
 
 def _to_all(method: str, **fixed: object) -> Callable[..., None]:
-    def forward(self: "Fanout", *arguments: object, **named: object) -> None:
+    def forward(self: Fanout, *arguments: object, **named: object) -> None:
         for feed in self._feeds:
             getattr(feed, method)(*arguments, **named, **fixed)
 

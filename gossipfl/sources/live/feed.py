@@ -130,7 +130,7 @@ class Feed:
         self.group = [self]
         self._has_stopped = trio.Event()
 
-    def join(self, first: "Feed") -> None:
+    def join(self, first: Feed) -> None:
         """Use the connection of another feed. Both must then run."""
         first.driver.inherited = [*first.driver.inherited, *self.driver.inherited]
         self.group = first.group

@@ -49,7 +49,7 @@ class Framing:
             for name, known in json.loads(self._stored or "{}").items():
                 if name in self._feeds:
                     self._restore(name, now_s, **known)
-        except (ValueError, TypeError, AttributeError, RecursionError):
+        except ValueError, TypeError, AttributeError, RecursionError:
             raise ConfigError(f"{file} is damaged: delete it, and draw the region again") from None
         with suppress(StateError):  # the recorder reports such a card
             self.save()

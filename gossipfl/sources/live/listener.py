@@ -176,7 +176,7 @@ class Listener:
             machines = list(zip(self.feeds, state["machines"], strict=True))
             if state["settings"] != self._settings or not 0 <= began_s <= seen_s < 1e11:
                 return False
-        except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
+        except ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError:
             return False
         for feed, machine in machines:
             if feed.candidate is not None and machine == feed.candidate:

@@ -31,7 +31,7 @@ class Losses(NamedTuple):
     def encode(self) -> bytes:
         return bytes(msgpack.packb(self))
 
-    def plus(self, results: int, rows: int, until_s: float) -> "Losses":
+    def plus(self, results: int, rows: int, until_s: float) -> Losses:
         if not (results or rows):
             return self
         return Losses(self.results + results, self.rows + rows, max(self.until_s, until_s))

@@ -127,7 +127,7 @@ class FileOutput:
             # A power cut can have torn the last line.
             stamps = [each.split(b",")[0] for each in end.splitlines()[1:][-2:] if b"," in each]
             times = [datetime.datetime.fromisoformat(each.decode()) for each in stamps]
-        except (ValueError, csv.Error):
+        except ValueError, csv.Error:
             time = ""
             times = []
         if time != TIME or not all(each.tzinfo for each in times):

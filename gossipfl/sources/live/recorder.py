@@ -91,7 +91,7 @@ def _noted_step_s(card: Path) -> float:
 
 def make_recorders(
     config: NodeConfig, name: str, observer: Observer, **more: Any
-) -> dict[str, "Recorder"]:
+) -> dict[str, Recorder]:
     """One for each machine.  more: see `Recorder`. Raises ConfigError or StateError."""
     found = {
         machine: Recorder(config, name, observer, machine=machine, **more)
@@ -379,7 +379,7 @@ class Recorder:
             self._reported_losses = self.losses
             self._observer.emit("data.warning", warning=self.losses.describe())
 
-    def _read_needed(self) -> "NeededRows":
+    def _read_needed(self) -> NeededRows:
         from gossipfl.sources.live.needed_rows import NeededRows  # few recordings are full
 
         targets = [self.find_sensor(name) or name for name in self.late.expected]

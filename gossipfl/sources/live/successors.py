@@ -29,7 +29,7 @@ class Successors:
     denied: tuple[Pair, ...] = ()
 
     @classmethod
-    def decode(cls, stored: bytes) -> "Successors":
+    def decode(cls, stored: bytes) -> Successors:
         """Damaged bytes count as none. Then the node asks again."""
         with suppress(ValueError, TypeError):
             lists = [[(str(a), str(b)) for a, b in each] for each in msgpack.unpackb(stored)[:3]]
@@ -47,7 +47,7 @@ class Successors:
             return self.columns[sensor]
         return usual + FORMER * (usual in self.columns.values())
 
-    def continuing(self, column: str, sensor: str) -> "Successors":
+    def continuing(self, column: str, sensor: str) -> Successors:
         """With this sensor in place of any earlier one."""
         others = {name: own for name, own in self.columns.items() if own != column}
         return evolve(self, columns=others | {sensor: column})

@@ -32,7 +32,7 @@ class Block:
         first = self.parts[0].start
         return {each: words[each.start - first : each.end - first] for each in self.parts}
 
-    def halves(self) -> list["Block"]:
+    def halves(self) -> list[Block]:
         middle = len(self.parts) // 2
         return [Block(self.parts[:middle]), Block(self.parts[middle:])]
 

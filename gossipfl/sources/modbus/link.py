@@ -44,7 +44,7 @@ class _Closed(Unreachable):
     """The other side has closed the connection."""
 
 
-def link_for(line: Line) -> "Link":
+def link_for(line: Line) -> Link:
     """Raises Unreachable if another address uses the line with other settings."""
     links = _links.get(WeakValueDictionary())
     _links.set(links)
@@ -117,7 +117,7 @@ class Link:
                 if await self._discard(min(late_s, 3 * self._timeout_s(settings))):
                     self._be_patient(settings)
                 _, answer = await self._exchange(span, settings)
-        except (OSError, trio.BrokenResourceError):
+        except OSError, trio.BrokenResourceError:
             await self._close()
             raise _Closed(
                 "the adapter was unplugged; plug it in again"

@@ -27,9 +27,9 @@ async def open_wire(line: Line) -> trio.abc.Stream:
     try:
         with trio.fail_after(CONNECT_S):
             return withhold(await trio.open_tcp_stream(line.host, line.port))
-    except (socket.gaierror, UnicodeError):
+    except socket.gaierror, UnicodeError:
         raise Unreachable("the host name is not known; check it, or use the IP address") from None
-    except (OSError, trio.TooSlowError):
+    except OSError, trio.TooSlowError:
         raise Unreachable(
             f"no connection to port {line.port}. Check that the device is on, that Modbus TCP is "
             "enabled, and that no other program uses its only connection"

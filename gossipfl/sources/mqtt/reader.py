@@ -53,7 +53,7 @@ class Reader:
         try:
             with trio.fail_after(SUBSCRIBE_S):
                 is_granted = await self._session.subscribe_first(self._pattern, self.take)
-        except (trio.TooSlowError, Unreachable):
+        except trio.TooSlowError, Unreachable:
             sentence = f"the broker does not confirm the subscription to {self._pattern}"
             raise Unreachable(f"{sentence}; {remedy}") from None
         if not is_granted:

@@ -243,11 +243,11 @@ def _xml(text: str) -> Any:
 
     try:
         return None if "<!DOCTYPE" in text else _element(ET.fromstring(text), 0)
-    except (ET.ParseError, ValueError):
+    except ET.ParseError, ValueError:
         return None
 
 
-def _element(element: "Element", depth: int) -> Any:
+def _element(element: Element, depth: int) -> Any:
     if depth >= DEPTH_MAX:
         return TOO_DEEP
     children: dict[str, list[Any]] = {}

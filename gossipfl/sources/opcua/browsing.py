@@ -120,7 +120,7 @@ async def look_up(session: Session, nodes: Sequence[NamedNode], sink: Sink) -> l
             index = uris.index(index)
         try:
             variables.append(Variable(node.name, ua.NodeId.from_string(f"ns={index};{node.id}")))
-        except (ua.UaError, ValueError):
+        except ua.UaError, ValueError:
             variables.append(Variable(node.name, _NO_NODE))
     units: dict[ua.NodeId, ua.NodeId] = {}
     try:

@@ -144,7 +144,7 @@ def _standard_classes() -> dict[ua.NodeId, type]:
     return {id: x for id, x in found.items() if id and dataclasses.fields(x)}
 
 
-def _type_of(field: "dataclasses.Field[Any]") -> ua.VariantType:
+def _type_of(field: dataclasses.Field[Any]) -> ua.VariantType:
     """asyncua annotates fields with texts such as "list[ua.Double]"."""
     name = str(field.type).rpartition(".")[2].rstrip("]'>")
     return _TYPE.__members__.get(name, _TYPE.ExtensionObject)

@@ -6,7 +6,7 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager, suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import trio
 from asyncua import ua
@@ -14,7 +14,6 @@ from asyncua import ua
 from gossipfl.errors import PeerError, RemoteProtocolError, Unreachable
 
 END_S: Final = 2.0
-_Result = TypeVar("_Result")
 
 logging.getLogger("asyncua").addHandler(logging.NullHandler())
 
@@ -35,7 +34,7 @@ class Loop:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
 
-    async def call(self, call: Coroutine[Any, Any, _Result]) -> _Result:
+    async def call[Result](self, call: Coroutine[Any, Any, Result]) -> Result:
         """Raises PeerError for any error, since asyncua raises all kinds for invalid messages."""
         done = trio.Event()
         token = trio.lowlevel.current_trio_token()

@@ -126,7 +126,7 @@ def _certificate_of(endpoint: ua.EndpointDescription) -> x509.Certificate | None
     try:
         # The server's own certificate is the first of a chain.
         return x509.load_der_x509_certificate(chain[: 4 + int.from_bytes(chain[2:4])])
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         return None
 
 
@@ -138,7 +138,7 @@ def _read_certificate(path: Path) -> x509.Certificate:
         return x509.load_der_x509_certificate(content)
     except StateError as error:
         raise Unreachable(str(error)) from None
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         raise Unreachable(f"{path} is no certificate; export it as DER or PEM") from None
 
 
@@ -177,7 +177,7 @@ def _read_key(path: Path) -> Any:
         if b"-----BEGIN" in content:
             return serialization.load_pem_private_key(content, None)
         return serialization.load_der_private_key(content, None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         raise Unreachable(f"{path} is no private key; save it as PEM without a password") from None
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from asyncua import Client, ua
 
@@ -24,7 +24,6 @@ _TOO_MUCH: Final = (
     *("BadEncodingLimitsExceeded", "BadTcpMessageTooLarge", "BadNoContinuationPoints"),
 )
 _INSTANCES: Final = ua.NodeClass.Object | ua.NodeClass.Variable
-_Item = TypeVar("_Item")
 
 
 def id_of(reference: ua.ReferenceDescription) -> ua.NodeId:
@@ -175,10 +174,10 @@ class Session:
         with suppress(Refused):
             await self._loop.call(self._services.delete_subscriptions([subscription]))
 
-    async def _in_batches(
+    async def _in_batches[Item](
         self,
-        items: Sequence[_Item],
-        ask: Callable[[Sequence[_Item]], Awaitable[Any]],
+        items: Sequence[Item],
+        ask: Callable[[Sequence[Item]], Awaitable[Any]],
         failed: Callable[[ua.StatusCode], Any],
     ) -> list[Any]:
         """Halves the batches until the server takes them, since few state their limits right."""

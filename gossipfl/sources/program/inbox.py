@@ -23,7 +23,7 @@ WAITING_MAX: Final = 20_000
 # Readings between two turns of the node's other tasks.
 BATCH: Final = 500
 # Settings hold only addresses, so a driver finds its inbox by the host of its address.
-_INBOXES: Final[WeakValueDictionary[str, "Inbox"]] = WeakValueDictionary()
+_INBOXES: Final[WeakValueDictionary[str, Inbox]] = WeakValueDictionary()
 _NUMBERS: Final = itertools.count(1)
 _NAMING: Final = threading.Lock()
 

@@ -100,7 +100,7 @@ def opened(path: str, settings: Settings) -> Iterator[int]:
             _configure(port, settings, is_real=is_real)
         except BlockingIOError:
             raise _in_use(_holder(path)) from None
-        except (OSError, termios.error):
+        except OSError, termios.error:
             raise Unreachable(
                 "this is no serial port, or it does not support these settings; "
                 "name one such as /dev/ttyUSB0"
@@ -136,7 +136,7 @@ def port_group(path: str) -> str | None:
         found = os.stat(path)
         is_shared = found.st_gid != 0 and found.st_mode & stat.S_IRGRP
         return grp.getgrgid(found.st_gid).gr_name if is_shared else None
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return None
 
 

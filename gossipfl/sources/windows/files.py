@@ -54,7 +54,7 @@ class Stamp:
     touched_s: float = field(eq=False)
 
     @classmethod
-    def of(cls, status: os.stat_result) -> "Stamp":
+    def of(cls, status: os.stat_result) -> Stamp:
         return cls(status.st_size, status.st_mtime_ns, status.st_ino, status.st_ctime)
 
 
@@ -95,7 +95,7 @@ class Listing:
                 selected = select(path, self._given, self._schema)
                 used = [*selected.files]
                 self.format = selected.given
-        except (NoRecordings, TooFewRows):
+        except NoRecordings, TooFewRows:
             return {}
         for file in used:
             with suppress(OSError):  # it has been deleted meanwhile
@@ -128,7 +128,7 @@ class Listing:
             paths = [clip.path for clip in found.clips]
             labels = labels_of_clips(found, meant)
             self._listed = listed
-        except (DataError, OSError):  # a file is being written or is damaged, but paths still count
+        except DataError, OSError:  # a file is being written or is damaged, but paths still count
             paths = files
             names = [name_in(self._path, file) for file in files]
             labels = choose_labels(names, np.full(len(files), ""), meant)

@@ -63,7 +63,7 @@ class WavRows:
     def write(self, time_s: float, cells: Sequence[str]) -> None:
         try:
             self._file.write(b"".join(self._sample(float(cell)) for cell in cells))
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise DataError(
                 f"a WAV file has only samples, not {','.join(cells)[:60]!r}; record into a .csv "
                 "file, or skip a value with -, as in names=x,y,z,-"

@@ -101,7 +101,7 @@ class Peaks:
     def __len__(self) -> int:
         return len(self.days)
 
-    def joined(self, later: "Peaks") -> "Peaks":
+    def joined(self, later: Peaks) -> Peaks:
         """The last MEMORY_DAYS of both. A day can be in both."""
         if not (len(self) and len(later)):
             return later if len(later) else self
@@ -110,7 +110,7 @@ class Peaks:
         np.maximum.at(scores, places, np.concatenate([self.scores, later.scores]))
         return Peaks(days[-MEMORY_DAYS:], scores[-MEMORY_DAYS:])
 
-    def without(self, faults: Iterable[Stretch]) -> "Peaks":
+    def without(self, faults: Iterable[Stretch]) -> Peaks:
         """Without the days of these faults, unless too few would be left."""
         kept = np.ones(len(self), np.bool_)
         days = self.days.astype(np.float64)

@@ -34,7 +34,7 @@ class DatedRows:
     lines: IndexArray
 
     @classmethod
-    def of(cls, recent: Recent) -> "DatedRows | None":
+    def of(cls, recent: Recent) -> DatedRows | None:
         """None if the rows have no dates."""
         if recent.times is None or not isinstance(recent.observed, Measured):
             return None
@@ -42,7 +42,7 @@ class DatedRows:
         return cls(recent.times, recent.observed, places, recent.values, recent.rows)
 
     @classmethod
-    def empty(cls) -> "DatedRows":
+    def empty(cls) -> DatedRows:
         """No rows."""
         rows = np.zeros((0, 0), np.float32)
         flags = np.zeros(0, np.bool_)
@@ -63,11 +63,11 @@ class DatedRows:
         """Seconds from the first row to the last."""
         return float(np.ptp(self.times)) if len(self) else 0.0
 
-    def take(self, rows: slice | IndexArray) -> "DatedRows":
+    def take(self, rows: slice | IndexArray) -> DatedRows:
         own = self.times[rows], self.measured.take(rows), self.places[rows]
         return DatedRows(*own, self.examples, self.lines)
 
-    def before(self, until_s: float, memory_days: int) -> "DatedRows":
+    def before(self, until_s: float, memory_days: int) -> DatedRows:
         """The rows of this number of days with rows before a Unix time."""
         end = int(np.searchsorted(self.times, until_s))
         days = np.unique(self.times[:end] // DAY_S)[-memory_days - 1 :]

@@ -59,7 +59,7 @@ class ScorePrinter(Printer):
         found = score_stream(self.model, stream, given, self.output.note)
         self._score_writer().write(found, live=True)
 
-    def _score_writer(self) -> "ScoreWriter":
+    def _score_writer(self) -> ScoreWriter:
         if self.output.has_range:
             self.output.note("--range has no effect: anomaly scores have no intervals")
         return ScoreWriter(self.output, scored_names(self.schema))

@@ -34,9 +34,9 @@ class Measured:
     lanes: Float32Array
     whole: Mask
     has_window: Mask
-    between: "Between | None" = None
+    between: Between | None = None
 
-    def take(self, rows: NDArray[np.int64] | slice) -> "Measured":
+    def take(self, rows: NDArray[np.int64] | slice) -> Measured:
         *arrays, between = attrs.astuple(self, recurse=False)
         return Measured(*[*(each[rows] for each in arrays), between])
 

@@ -72,7 +72,7 @@ def restore_gain(stored: Any) -> RecentGain:
     try:
         errors, waiting, first = stored
         return RecentGain(_unpack(errors), _unpack(waiting), int(first))
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         return RecentGain()
 
 

@@ -87,7 +87,7 @@ def decode_intervals(packed: bytes) -> Intervals:
         share, *vectors = msgpack.unpackb(packed)
         step_counts, day_counts = (np.frombuffer(each, "<f4") for each in vectors)
         return Intervals(share=float(share), step_counts=step_counts, day_counts=day_counts)
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         raise ValueError("not the errors of forecasts") from None
 
 

@@ -160,7 +160,7 @@ def restore(stored: Any, schema: Schema) -> PastErrors:
             waiting = [(at, rows + rows[: len(rows) // 5], day) for at, rows, day in waiting]
         counts = _unpack(step_counts, BINS), _unpack(day_counts, BINS)
         return PastErrors(*counts, _unpack(sums, 8), _open(waiting, schema.ahead), first)
-    except (ValueError, TypeError, OverflowError, KeyError):
+    except ValueError, TypeError, OverflowError, KeyError:
         return PastErrors(first_share=first)
 
 

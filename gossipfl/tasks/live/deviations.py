@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from attrs import evolve
 
@@ -27,7 +27,6 @@ _WAYS: Final = {
     FROZEN: ("has been stuck at one value", "was stuck at one value"),
 }
 _OTHER_WAY: Final = "has behaved differently", "behaved differently"
-T = TypeVar("T", Episode, Prediction)
 
 
 def compared(measured: float | None, expected: float | None) -> tuple[str, str]:
@@ -108,7 +107,7 @@ class NoiseFilter:
     Those are all of switches and texts, and those near the reading for the column's scale.
     """
 
-    def __init__(self, schema: "Schema", scale: "Scale | None" = None) -> None:
+    def __init__(self, schema: Schema, scale: Scale | None = None) -> None:
         """scale: that of the model's inputs."""
         self._least: dict[str, float] = {}
         kinds = dict(schema.kinds)
@@ -122,7 +121,7 @@ class NoiseFilter:
             elif len(inverse) == width and inverse[places[0]] not in (0, 1):  # 1: not measured
                 self._least[without_unit(name)] = NOISE / float(inverse[places[0]])
 
-    def apply(self, record: T) -> T:
+    def apply[T: (Episode, Prediction)](self, record: T) -> T:
         if record.expected is None or record.measured is None:
             return record
         least = self._least.get(without_unit(record.column), 0.0)

@@ -131,7 +131,7 @@ class History:
             codes.append(code)
         return tuple(codes)
 
-    def continue_from(self, former: "History") -> None:
+    def continue_from(self, former: History) -> None:
         """Adopt what is known about the time before the first row."""
         has_rows = math.isfinite(self._first_s)
         first = math.floor(self._first_s / STEP_S) if has_rows else math.inf

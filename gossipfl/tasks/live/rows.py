@@ -292,5 +292,5 @@ class RowPredictor(Predictor):
             self._reported = [float(each) for each in reported]
             self._newest_s = float(newest_s)
             self._histories = histories
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return

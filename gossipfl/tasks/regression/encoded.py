@@ -34,7 +34,7 @@ from gossipfl.tasks.regression.task import Regression
 from gossipfl.tasks.reports import Assessment, Line
 
 
-def _task(schema: Schema) -> "EncodedRegression":
+def _task(schema: Schema) -> EncodedRegression:
     found = task_of(schema)
     assert isinstance(found, EncodedRegression)
     return found

@@ -14,7 +14,7 @@ class Regression(Task):
 
     fitter = lazy("gossipfl.tasks.regression.seasonal_baseline:ValueFitter")
 
-    def __new__(cls, schema: Schema) -> "Regression":
+    def __new__(cls, schema: Schema) -> Regression:
         """Chips that forecast their sensor learn a regression with examples of their own."""
         kind: type[Regression] = resolve_name(OWN_SENSOR) if schema.chip_forecast else cls
         return super().__new__(kind)

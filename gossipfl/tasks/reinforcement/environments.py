@@ -5,7 +5,6 @@ node can leave behind if it hangs. It keeps this thread, because databases and w
 """
 
 import importlib.util
-import inspect
 import math
 import sys
 import sysconfig
@@ -17,15 +16,15 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from queue import Queue
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError, DataError, GossipFLError, TrainingFailed
 from gossipfl.tasks.reinforcement import observations as seen
 
-T = TypeVar("T")
 Jobs = Queue[Callable[[], None] | None]
 TIMEOUT_S: Final = 60.0
 # Without a time limit, the return of this many steps counts as that of an episode.
@@ -67,7 +66,7 @@ def _start_thread() -> Jobs:
     return jobs
 
 
-class Work(Generic[T]):
+class Work[T]:
     """Collects the items of an iterator that calls the owner's code."""
 
     def __init__(self, items: Iterator[T], timeout_s: float, jobs: Jobs) -> None:
@@ -135,7 +134,7 @@ class Environment:
             raise ConfigError(f"{made!r:.80} lacks these parts of a gymnasium.Env: {missing}")
         if type(made.action_space).__module__.startswith("gym."):
             raise ConfigError(f"it uses the package gym; {OLD_API}")
-        if not inspect.signature(made.reset).parameters:
+        if not signature_of(made.reset).parameters:
             raise ConfigError(f"reset() must accept seed and options; {OLD_API}")
         if hasattr(made, "single_action_space"):
             raise ConfigError("it is a vector of environments: give each node a single one")
@@ -157,7 +156,7 @@ class Environment:
         self._masks = getattr(made, "action_masks", None)
         self.has_masks = self._masks is not None
 
-    def run(self, items: Iterator[T]) -> Work[T]:
+    def run[T](self, items: Iterator[T]) -> Work[T]:
         """Begin to collect the items in the environment's thread."""
         return Work(items, self.timeout_s, self._jobs)
 
@@ -278,6 +277,6 @@ def _make(source: Any, context: object) -> Any:
         source = getattr(found, name)
     if not callable(source):
         raise ConfigError("each node needs its own: give a function that returns the environment")
-    first = next(iter(inspect.signature(source).parameters.values()), None)
+    first = next(iter(signature_of(source).parameters.values()), None)
     is_needed = first and first.default is first.empty and first.kind < first.VAR_POSITIONAL
     return source(context) if first and (is_needed or first.name == "context") else source()

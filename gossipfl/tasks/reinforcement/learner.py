@@ -300,7 +300,7 @@ class QLearner:
             moments = unpack_floats(raw, self._moments.size).reshape(self._moments.shape)
             recent = deque(map(float, returns), RECENT_EPISODES)
             self._replay.restore(replay)
-        except (ValueError, TypeError, msgpack.UnpackException):
+        except ValueError, TypeError, msgpack.UnpackException:
             raise StateError("replay memory: damaged or of another model; remove it") from None
         self.steps, self.episodes, self._updates, self._attempts, *seen = counts
         self._replay.has_ends, self._replay.has_outcomes = map(bool, seen)

@@ -105,7 +105,7 @@ class Flattener:
                 row = np.asarray(observation, np.float64).ravel()
             else:
                 row = self._gather(observation)
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             raise DataError(
                 f"the observation {' '.join(repr(observation).split()):.80} does not fit the "
                 f"observation_space, with the inputs {self._columns[0]} to {self._columns[-1]}"

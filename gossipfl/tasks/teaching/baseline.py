@@ -91,7 +91,7 @@ class Scale:
     fine: Floats
 
     @classmethod
-    def fit(cls, traits: Floats, sways: Floats) -> "Scale":
+    def fit(cls, traits: Floats, sways: Floats) -> Scale:
         """Fit the scale to the traits of normal windows.  sways: f64[columns, 1], see `sway_of`."""
         step = 1 + len(traits) // FITTED_MAX
         traits = traits[::step].astype(np.float64)
@@ -262,7 +262,7 @@ class Baseline:
         is_short = len(self._times) < 86_400 / self._step_s
         return DOUBT if is_short and not self._sways.all() else 1.0
 
-    def without(self, *stretches: Stretch) -> "Baseline":
+    def without(self, *stretches: Stretch) -> Baseline:
         """The same history without these stretches, unless too little of it would be left."""
         if not overlaps(self._times, 0, stretches).any():
             return self
@@ -270,7 +270,7 @@ class Baseline:
         keeps_half = 2 * len(rest._times) >= len(self._times)
         return rest if rest.spans_s and keeps_half else self
 
-    def settled(self) -> "Baseline":
+    def settled(self) -> Baseline:
         """The same history without its newest week, as far as a week remains.
 
         Otherwise a fault that grows over days would become normal before it shows.

@@ -63,7 +63,7 @@ class Space:
     usual: Floats
 
     @classmethod
-    def of(cls, normal: Normal, is_known: Flags) -> "Space":
+    def of(cls, normal: Normal, is_known: Flags) -> Space:
         sizes = np.linalg.norm(normal.usual, axis=1)
         plain = normal.usual[np.ix_(sizes <= 1.2 * usual_peak(sizes), is_known)]
         trust = np.resize(TRUST, len(is_known))[is_known]
@@ -135,7 +135,7 @@ class Template:
     proof: int = PROOF
 
     @classmethod
-    def of(cls, pattern: Floats, normal: Normal, space: Space, *, swings: bool) -> "Template":
+    def of(cls, pattern: Floats, normal: Normal, space: Space, *, swings: bool) -> Template:
         """What the machine does anyway, or what was labelled as normal, stays below the gate.
 
         pattern: f64[directions, traits].

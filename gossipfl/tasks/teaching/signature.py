@@ -85,7 +85,7 @@ class Pattern:
     grains: bytes
 
     @classmethod
-    def of(cls, span_s: int, swings: int, departures: Floats) -> "Pattern":
+    def of(cls, span_s: int, swings: int, departures: Floats) -> Pattern:
         grains = np.round(departures.clip(-DEPARTURE_MAX, DEPARTURE_MAX) / GRAIN)
         return cls(span_s, swings, grains.astype(np.int8).tobytes())
 
@@ -94,7 +94,7 @@ class Pattern:
         grains = np.frombuffer(self.grains, np.int8)
         return GRAIN * grains.reshape(max(self.swings, 1), -1, len(TRAITS))
 
-    def variants(self) -> Iterator["Pattern"]:
+    def variants(self) -> Iterator[Pattern]:
         """Yield this pattern and, if it mainly calms one column, that of the column being stuck.
 
         A coarser sensor then stops altogether.
@@ -122,7 +122,7 @@ class Signature:
     patterns: tuple[Pattern, ...]
 
     @classmethod
-    def steady(cls, names: Sequence[str], departures: Floats) -> "Signature":
+    def steady(cls, names: Sequence[str], departures: Floats) -> Signature:
         """Make a signature of one steady pattern, from its departures f64[names * TRAITS]."""
         return cls(tuple(map(_key, names)), (Pattern.of(SPANS_S[0], 0, departures),))
 
@@ -139,7 +139,7 @@ class Signature:
         return b"".join(parts)
 
     @classmethod
-    def decode(cls, data: bytes) -> "Signature":
+    def decode(cls, data: bytes) -> Signature:
         """Read a signature. Raises ValueError unless `encode` can have made these bytes."""
         if not 2 < len(data) <= SIGNATURE_BYTES_MAX:
             raise ValueError(f"a signature cannot have {len(data)} bytes")

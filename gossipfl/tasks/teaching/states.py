@@ -48,7 +48,7 @@ class States:
     weights: Floats
 
     @classmethod
-    def fit(cls, rows: Floats, history_s: float) -> "States":
+    def fit(cls, rows: Floats, history_s: float) -> States:
         """Fit the states to an even sample of the history, in order.
 
         history_s: the length of the history without pauses.

@@ -65,7 +65,7 @@ class Repeats:
     rows_max: float
 
     @classmethod
-    def fit(cls, rows: Floats) -> "Repeats":
+    def fit(cls, rows: Floats) -> Repeats:
         """rows: the normal ones, in order."""
         rests = np.array([_rest(each[np.isfinite(each)]) for each in rows.T])
         is_resting = rows == rests

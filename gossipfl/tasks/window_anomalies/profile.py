@@ -134,7 +134,7 @@ class Scorer:
     profile: Profile
 
     @classmethod
-    def of(cls, model: UsableModel) -> "Scorer":
+    def of(cls, model: UsableModel) -> Scorer:
         """Raises ConfigError if the model has no profile."""
         if not isinstance(model.state, Profile):
             raise ConfigError(

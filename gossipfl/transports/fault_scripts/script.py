@@ -11,7 +11,7 @@ Nodes are numbered from 0. In lists, "4-7" stands for 4, 5, 6 and 7.
 import re
 from enum import Enum
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from attr import asdict  # unlike that of `attrs`, it turns tuples into lists
 from attrs import field, frozen
@@ -38,7 +38,6 @@ KINDS: Final[dict[str, type[Event]]] = {
     kind.__name__.lower(): kind
     for kind in (Kill, Pause, Resume, Restart, Clock, Cut, Mute, Heal, Slow, Loss)
 }
-E = TypeVar("E", bound=Event)
 
 
 class Condition(Enum):
@@ -76,7 +75,7 @@ class FaultScript:
         """The time of the last event; 0 if there is none."""
         return max((event.at_s for event in self.events), default=0.0)
 
-    def of_kind(self, kind: type[E]) -> tuple[E, ...]:
+    def of_kind[E: Event](self, kind: type[E]) -> tuple[E, ...]:
         return tuple(event for event in self.events if isinstance(event, kind))
 
     def check(self, nodes: int) -> None:

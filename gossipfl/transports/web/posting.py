@@ -50,7 +50,7 @@ def parse_url(text: str) -> Url:
         host, port = parse_address(format_address(parts.hostname or "", port))
         if not host:
             raise ValueError
-    except (ValueError, ConfigError):  # their messages would show secrets
+    except ValueError, ConfigError:  # their messages would show secrets
         raise ConfigError("write https://HOST/PATH, in ASCII characters without blanks") from None
     target = urlunsplit(("", "", parts.path or "/", parts.query, ""))
     user = f"{unquote(parts.username or '')}:{unquote(parts.password or '')}"

@@ -51,7 +51,7 @@ def proxy_for(host: str, port: int) -> Proxy | None:
     try:
         parts = urlsplit(text if "://" in text else f"http://{text}")
         host, port = parts.hostname or "", parts.port or _PORTS[parts.scheme]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         host = ""
     if not host or parts.scheme not in _PORTS:
         raise ConfigError(

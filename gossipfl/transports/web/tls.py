@@ -131,7 +131,7 @@ class TlsStream:
             except ssl.SSLWantReadError:
                 self._answer()
                 await self._receive()
-            except (ssl.SSLZeroReturnError, ssl.SSLEOFError):
+            except ssl.SSLZeroReturnError, ssl.SSLEOFError:
                 return b""  # closed or interrupted; the encrypted link above distinguishes them
             else:
                 self._traffic.received_bytes -= len(data)

@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from statistics import fmean
-from typing import Final, Literal, TypeVar
+from typing import Final, Literal
 
 from attrs import define, field, frozen
 
@@ -26,7 +26,6 @@ if "--smoke" in sys.argv and SMOKE_FOLDER not in os.environ:
     os.environ[SMOKE_FOLDER] = _folder.name
 SMOKE: Final = SMOKE_FOLDER in os.environ
 RECORD: Final = "--record"
-T = TypeVar("T")
 
 
 class Unavailable(Exception):
@@ -128,7 +127,7 @@ def progress(message: str) -> None:
 Measure = Callable[[Figures, bool], None]  # its second argument is --quick
 
 
-def small(usual: T, smoke: T) -> T:
+def small[T](usual: T, smoke: T) -> T:
     """A size: the usual one, or the tiny one of --smoke."""
     return smoke if SMOKE else usual
 

@@ -66,7 +66,7 @@ def _command_s(arguments: Sequence[str], computer: Computer) -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def _start(computer: Computer, *arguments: str) -> "subprocess.Popen[bytes]":
+def _start(computer: Computer, *arguments: str) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
         [sys.executable, "-m", "gossipfl", *arguments],
         cwd=computer.home,

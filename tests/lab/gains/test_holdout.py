@@ -54,8 +54,8 @@ def test_each_date_learns_what_the_former_one_has_tested(tmp_path, columns):
     tested = [{*each.later.features[:, 0]} for each in dates]
     assert [len(rows) for rows in learnt] == [48, 64, 80]
     assert [len(rows) for rows in tested] == [16, 16, 16]
-    assert [*map(set.union, learnt, tested)][:2] == learnt[1:]
-    assert not any(map(set.intersection, learnt, tested))
+    assert [*map(set.union, learnt, tested, strict=False)][:2] == learnt[1:]
+    assert not any(map(set.intersection, learnt, tested, strict=False))
     new = dates[-1].as_new()
     assert new.rows == 20
     assert np.ptp(new.earlier.targets) > 0.5 * np.ptp(dates[-1].earlier.targets)

@@ -195,7 +195,7 @@ def test_a_damaged_record_never_stops_a_node(rng, scorer):
             damaged[place] = rng.integers(256)
         try:
             values = msgpack.unpackb(damaged, use_list=False)
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             continue
         again = Feeder(Record(scorer, values))
         again.give(np.ones(10, np.bool_), np.ones(10, np.bool_))

@@ -94,7 +94,7 @@ async def until(gateway: Member, reached: Callable[[dict[str, Any]], bool]) -> d
                 (device,) = (await gateway.ask("status"))["devices"]
                 if reached(device):
                     return dict(device)
-            except (StateError, ValueError):
+            except StateError, ValueError:
                 assert gateway.process is not None
                 assert gateway.process.poll() is None, gateway.errors.read_text()
             await trio.sleep(0.05)

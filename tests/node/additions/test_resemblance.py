@@ -36,7 +36,7 @@ def ask(*recordings: tuple[str, tuple[int, int]], drift: float = 0, others=()) -
     levels = np.repeat([(*level, 20) for _, level in recordings], 100, axis=0)
     readings = np.random.default_rng(0).normal(levels, 2)
     readings[:, 2] += drift * np.arange(len(codes))
-    columns = [*map(number_column, SCHEMA.row_columns, readings.T)]
+    columns = [*map(number_column, SCHEMA.row_columns, readings.T, strict=False)]
     columns.append(Column(name="smell", kind="words", values=codes, words=words))
     table = Table(source="", columns=(*columns,), lines=np.arange(len(codes)))
     evidence = Evidence(Manifest(cluster="test", schema=SCHEMA), others)
@@ -111,7 +111,7 @@ def test_in_sparse_rows_only_a_similar_name_stands_for_a_lacking_input(name, ask
     recipe = [ColumnRule(marked=True)] * 2
     schema = Schema(columns=("ap 1", "hall router"), target="x", recipe=recipe)
     readings = np.random.default_rng(0).normal(-60, 5, (3, 100))
-    columns = map(number_column, ("ap 1", name, "x"), readings)
+    columns = map(number_column, ("ap 1", name, "x"), readings, strict=False)
     table = Table(source="", columns=(*columns,), lines=np.arange(100))
     evidence = Evidence(Manifest(cluster="test", schema=schema))
     questions = Asker(table, outline_of(order(table), {}), FileFormat(), evidence).questions()

@@ -64,7 +64,7 @@ class Node:
         replica.trained(start, fit.parameters, self.trainer.step_size)
         replica.end_round()
 
-    def mix(self, other: "Node") -> None:
+    def mix(self, other: Node) -> None:
         request, _ = self.link(other.number).offer(self.replica)
         answer = other.link(self.number).receive(other.replica, request).answer
         assert answer is not None

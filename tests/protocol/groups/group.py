@@ -81,7 +81,7 @@ class Group:
                 self.host.take(place, decode(encode(answer)))
         return self.host.finish(self.replica, 0.0)
 
-    def train(self, sums: int = 1) -> "Group":
+    def train(self, sums: int = 1) -> Group:
         for _ in range(sums):
             assert any(self.step() for _ in range(6))
         return self

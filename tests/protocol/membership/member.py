@@ -36,7 +36,7 @@ class FakeCluster:
     def read(self, blob: bytes) -> Record:
         return open_record(blob, self.judge)
 
-    def admit(self, name: str, settings: Settings = LAN, now_s: float = 0.0) -> "FakeMember":
+    def admit(self, name: str, settings: Settings = LAN, now_s: float = 0.0) -> FakeMember:
         return FakeMember(self, name, DeviceKey(self.rng.bytes(32)), settings, now_s)
 
 

@@ -15,7 +15,7 @@ class Replay(ListSink):
         self.decoder, self.now_s = Decoder(self, pattern, Wishes(**options)), 0.0
         self.send(*lines)
 
-    def send(self, *lines: str) -> "Replay":
+    def send(self, *lines: str) -> Replay:
         for line in lines:
             topic, _, payload = line.removeprefix("R ").partition(" ")
             if not line.startswith("R "):

@@ -37,7 +37,7 @@ class Present:
     public_twins: Float64Array | None = None
 
     @classmethod
-    def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> "Present":
+    def of(cls, machines: Mapping[str, Dataset], held: Mapping[str, Dataset]) -> Present:
         parts = [_identify(name, rows) for name, rows in machines.items()]
         keys, unnumbered, spans = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
         has_result = np.concatenate([*map(have_results, machines.values())])

@@ -66,7 +66,9 @@ def is_locked(folder: Path) -> bool:
 
 def _name_of(path: Path) -> str:
     status = path.stat()
-    volume = status.st_dev & 0xFFFFFFFF  # as in release 0.11, whose nodes have to find the same name
+    volume = (
+        status.st_dev & 0xFFFFFFFF
+    )  # as in release 0.11, whose nodes have to find the same name
     return f"Global\\gossipfl-lock-{volume}-{status.st_ino}"
 
 

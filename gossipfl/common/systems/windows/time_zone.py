@@ -7,5 +7,5 @@ def zone_name() -> str:
     """A name such as Europe/Berlin, or "unknown"."""
     try:
         return get_localzone_name() or "unknown"
-    except (LookupError, OSError):
+    except LookupError, OSError:
         return "unknown"

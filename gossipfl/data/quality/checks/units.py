@@ -145,7 +145,7 @@ class Units(Check):
         ]
         return any(abs(mean - unit.mean) < abs(mean - unit.usual) for mean in means)
 
-    def _columns(self, rows: Dataset, others: Sequence[Moments]) -> Iterator["_Column"]:
+    def _columns(self, rows: Dataset, others: Sequence[Moments]) -> Iterator[_Column]:
         """Targets are compared with the scale of the definition, so they need no other device."""
         if self.moments is None:
             return
@@ -165,7 +165,7 @@ class Units(Check):
                 if np.ptp(values):
                     yield _Column(lane, values, own, np.array([schema.target_scale[place]]), True)
 
-    def _judge(self, column: "_Column", rows: Dataset, *, is_new: bool) -> Iterator[Cause]:
+    def _judge(self, column: _Column, rows: Dataset, *, is_new: bool) -> Iterator[Cause]:
         is_named = column.is_odd and bool(_units_of(column.lane) and column.conversion.here)
         # If a quantity is known and none of its units fits, the machine differs.
         is_unknown = column.is_odd and not _units_of(column.lane)
@@ -177,7 +177,7 @@ class Units(Check):
         elif is_named or (is_unknown and is_usual and len(column.others) >= OTHERS_MIN):
             yield Cause.ODD_SIZE
 
-    def _has_effect(self, column: "_Column", rows: Dataset) -> bool:
+    def _has_effect(self, column: _Column, rows: Dataset) -> bool:
         law = self._labels.nonsense.law if self._labels else None
         if (
             law is None
@@ -290,14 +290,14 @@ class _Column:
         sizes = (np.array([first.mean(), first.std()]) for first in firsts if np.ptp(first))
         return any(_distance(size, self.usual) < math.log(ALIKE) for size in sizes)
 
-    def is_shared(self, columns: Sequence["_Column"]) -> bool:
+    def is_shared(self, columns: Sequence[_Column]) -> bool:
         """Whether another column differs likewise, as on a machine of another size."""
         if self._units == TEMPERATURES or _factor(self.times) < ALIKE:
             return False
         most = math.sqrt(_factor(self.times))
         return any(_factor(x.times, self.times) < most for x in columns if x is not self)
 
-    def is_thousandfold(self, columns: Sequence["_Column"]) -> bool:
+    def is_thousandfold(self, columns: Sequence[_Column]) -> bool:
         if _factor(self.times) <= THOUSANDFOLD or self.nearest <= THOUSANDFOLD / MACHINES:
             return False
         if self.times < 1:

@@ -102,7 +102,7 @@ def _read_json(path: Path, found: Changes) -> None:
     _check_size(path, JSON_BYTES_MAX)
     try:
         content = json.loads(path.read_bytes())
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise DataError(f"{path}: damaged JSON; ask the REST API anew") from None
     if not isinstance(content, list):
         raise DataError(

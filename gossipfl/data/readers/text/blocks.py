@@ -2,9 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 BLOCK_ROWS: Final = 16_384
 BLOCK_CELLS: Final = 2**18
@@ -17,7 +15,7 @@ def rows_per_block(width: int) -> int:
     return max(1, min(BLOCK_ROWS, BLOCK_CELLS // max(1, width)))
 
 
-def in_blocks(
+def in_blocks[T](
     rows: Iterable[T], width: int, size: Callable[[T], int], chars_max: int = BLOCK_CHARS
 ) -> Iterator[list[T]]:
     """Successive rows.  size: number of characters in a row."""

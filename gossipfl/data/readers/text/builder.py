@@ -113,7 +113,7 @@ class Builder:
         """Typed columns need none."""
         return Screen(self._layout)
 
-    def _collector(self, wanted: Wanted, lane: int | None) -> "Collector":
+    def _collector(self, wanted: Wanted, lane: int | None) -> Collector:
         if wanted.kind == "words":
             return Words()
         if wanted.kind == "times":
@@ -264,7 +264,7 @@ class Builder:
             grown[: self._count] = self._matrix[: self._count]
             self._matrix = grown
 
-    def _put(self, collector: "Collector", cells: Any, rows: slice) -> None:
+    def _put(self, collector: Collector, cells: Any, rows: slice) -> None:
         if isinstance(collector, Numbers):
             if isinstance(cells, np.ndarray) and cells.dtype.kind == "U":
                 cells = cells.tolist()

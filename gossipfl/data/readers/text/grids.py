@@ -21,7 +21,7 @@ class Grid(Protocol):
     def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
         """`plain_numbers` of these columns, as [columns, rows]."""
 
-    def take(self, is_kept: Mask) -> "Grid":
+    def take(self, is_kept: Mask) -> Grid:
         """Some of the rows."""
 
 
@@ -37,7 +37,7 @@ class TextGrid:
     def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
         return plain_numbers(self.cells[list(places)], decimal)
 
-    def take(self, is_kept: Mask) -> "TextGrid":
+    def take(self, is_kept: Mask) -> TextGrid:
         return TextGrid(self.cells[:, is_kept])
 
 
@@ -55,5 +55,5 @@ class ListGrid:
         shape = len(places), len(self.rows)
         return np.full(shape, math.nan), np.ones(shape, np.bool_)
 
-    def take(self, is_kept: Mask) -> "ListGrid":
+    def take(self, is_kept: Mask) -> ListGrid:
         return ListGrid([*compress(self.rows, is_kept)])

@@ -210,7 +210,7 @@ def _as_before(
     known: Header,
     numbered: Sequence[tuple[int, str]],
     choice: Sequence[str],
-    finder: Callable[[str, list[Row], int], "_Finder"],
+    finder: Callable[[str, list[Row], int], _Finder],
 ) -> Layout | None:
     """The layout if separator and names of an earlier file fit, which spares trying all others."""
     separator = known.separator

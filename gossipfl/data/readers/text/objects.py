@@ -60,7 +60,7 @@ class ObjectBlock:
     has_other_names: bool = False
 
     @property
-    def grid(self) -> "ObjectGrid":
+    def grid(self) -> ObjectGrid:
         return ObjectGrid(self.names, self.values, self.lines)
 
     def fill(self, entries: Iterable[Entry], chars_max: float = math.inf) -> Self:
@@ -136,7 +136,7 @@ class ObjectGrid:
                 values[lane] = numbers
         return values, is_odd
 
-    def take(self, is_kept: Mask) -> "ObjectGrid":
+    def take(self, is_kept: Mask) -> ObjectGrid:
         values = [*compress(self.values, np.repeat(is_kept, len(self.names)).tolist())]
         return ObjectGrid(self.names, values, [*compress(self.lines, is_kept.tolist())])
 

@@ -116,7 +116,7 @@ class LineReader:
 
     def read(
         self, lines: Iterator[str], rows: int, *, quoted: bool, ended: bool = True
-    ) -> tuple[Table, "LineReader"]:
+    ) -> tuple[Table, LineReader]:
         """A table of about `rows` lines, and the reader for the following ones. Raises DataError.
 
         quoted: whether there can be quotes.  ended: whether the last line has a line end.
@@ -163,7 +163,7 @@ class LineReader:
         reader = attrs.evolve(self, wanted=wanted, line=earlier.next_line, rows=len(earlier.lines))
         return reader.parse(iter(lines), len(lines), quoted=any('"' in line for line in lines))
 
-    def finish(self, parsed: Parsed) -> tuple[Table, "LineReader"]:
+    def finish(self, parsed: Parsed) -> tuple[Table, LineReader]:
         """The second step of `read`."""
         table = self.table(parsed.columns, parsed.lines, parsed.notes)
         orders = (c.day_first for c in table.columns if c.day_first is not None)
@@ -183,7 +183,7 @@ class LineReader:
             return self.records.read(lines, first, on_message)
         return self.records(lines, first)
 
-    def read_appended(self, lines: Sequence[str]) -> tuple[Table, "LineReader"]:
+    def read_appended(self, lines: Sequence[str]) -> tuple[Table, LineReader]:
         """The same for complete lines that are in memory."""
         return self.read(iter(lines), len(lines), quoted=any('"' in line for line in lines))
 

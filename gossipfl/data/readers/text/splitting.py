@@ -32,7 +32,7 @@ class Rows:
     lines: IndexArray
 
     @classmethod
-    def of(cls, lines: Sequence[int], rows: Sequence[Cells]) -> "Rows":
+    def of(cls, lines: Sequence[int], rows: Sequence[Cells]) -> Rows:
         ends = np.cumsum([*map(len, rows)], dtype=np.intp)
         return cls(TextArray.of([*chain.from_iterable(rows)]), ends, np.array(lines, np.int64))
 
@@ -68,7 +68,7 @@ class Rows:
         ends = np.append(self.cells.ends, 0)
         return TextArray(self.cells.data, starts, ends)[indices]
 
-    def only(self, is_kept: Mask) -> "Rows":
+    def only(self, is_kept: Mask) -> Rows:
         """The same rows with only these cells."""
         counts = np.concatenate([[0], np.cumsum(is_kept)])
         return Rows(self.cells[is_kept], counts[self.ends], self.lines)

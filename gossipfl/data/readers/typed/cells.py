@@ -39,11 +39,11 @@ class Texts:
         blanks = [not text.strip() for text in self.distinct]
         return np.array([*blanks, True])[self.codes]
 
-    def take(self, rows: Places) -> "Texts":
+    def take(self, rows: Places) -> Texts:
         """The row -1 is empty."""
         return Texts(self.distinct, np.append(self.codes, -1)[rows])
 
-    def as_texts(self) -> "Texts":
+    def as_texts(self) -> Texts:
         return self
 
     def to_list(self) -> list[str]:
@@ -65,7 +65,7 @@ class Numbers:
     def is_empty(self) -> Mask:
         return np.isnan(self.values) if self.gaps is None else self.gaps
 
-    def take(self, rows: Places) -> "Numbers":
+    def take(self, rows: Places) -> Numbers:
         """The row -1 is empty."""
         values = np.append(self.values, np.zeros(1, self.values.dtype))
         return Numbers(values[rows], np.append(self.is_empty, True)[rows])
@@ -103,7 +103,7 @@ class Times:
     def is_empty(self) -> Mask:
         return np.isnan(self.seconds)
 
-    def take(self, rows: Places) -> "Times":
+    def take(self, rows: Places) -> Times:
         """The row -1 is empty."""
         return evolve(self, seconds=np.append(self.seconds, np.nan)[rows])
 

@@ -30,7 +30,7 @@ class TypedRows(ABC):
     written_s: float = 0.0
 
     @abstractmethod
-    def cells(self, place: int, rows: int | None = None) -> "Cells":
+    def cells(self, place: int, rows: int | None = None) -> Cells:
         """Those of the column `names[place]`. rows: only this many first ones."""
 
 
@@ -44,7 +44,7 @@ class InMemory(Path):
     rows: TypedRows
 
     @classmethod
-    def of(cls, rows: TypedRows) -> "InMemory":
+    def of(cls, rows: TypedRows) -> InMemory:
         path = cls(rows.source)
         path.rows = rows
         return path

@@ -269,7 +269,9 @@ def _named(record: dict[str, Any], names_key: str, values_key: str) -> dict[str,
     units = record.get("units")
     if type(units) is not list or len(units) != len(names):
         units = [""] * len(names)
-    records = [dict(zip(names, map(_described, row, units), strict=True)) for row in rows]
+    records = [
+        dict(zip(names, map(_described, row, units, strict=False), strict=True)) for row in rows
+    ]
     used = (names_key, values_key, "units", "dstypes")
     rest = {key: raw for key, raw in record.items() if key not in used}
     return rest | {"": records if has_rows else records[0]}

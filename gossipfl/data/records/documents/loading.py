@@ -50,7 +50,7 @@ def load_json(text: str, *, mends: bool = True) -> Any:
 def _load_loosely(text: str) -> Any:
     try:
         return json.loads(_LOOSE.sub(_as_json, text), strict=False)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return INVALID
 
 

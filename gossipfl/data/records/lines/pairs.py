@@ -159,7 +159,7 @@ def find_pairs(line: str) -> tuple[str, list[Pair]]:
     parts = _DIGITS.split(line.replace("\0", " "))
     form = _form if len(line) <= TEXT_CHARS_MAX else _form.__wrapped__
     before, *texts = form(tuple(parts[::2])).format(*parts[1::2]).split("\0")
-    return before, [*map(Pair, texts[::3], texts[1::3], texts[2::3])]
+    return before, [*map(Pair, texts[::3], texts[1::3], texts[2::3], strict=False)]
 
 
 @lru_cache(FORMS_MAX)

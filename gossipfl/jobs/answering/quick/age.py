@@ -23,7 +23,7 @@ class Arrival:
     at_s: float
     gap_s: float
 
-    def followed_by(self, rows: int, now_s: float) -> "Arrival":
+    def followed_by(self, rows: int, now_s: float) -> Arrival:
         return Arrival(rows, now_s, now_s - self.at_s if self.rows else 0.0)
 
     def age(self, now_s: float) -> float:

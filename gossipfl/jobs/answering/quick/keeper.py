@@ -193,7 +193,7 @@ class QuickKeeper:
         feed.version = version
         self._publish(feed)
 
-    async def _learn(self, feed: "_Feed", machine: str, new: Dataset | None, lost: bool) -> None:
+    async def _learn(self, feed: _Feed, machine: str, new: Dataset | None, lost: bool) -> None:
         """See `TrainingData.after_change`."""
         new = new if new is not None and new.is_labelled else None
         if new is None and (feed.layer is None or not lost):
@@ -226,7 +226,7 @@ class QuickKeeper:
             self._publish(feed)
 
     def _load(
-        self, feed: "_Feed", model: TrainedModel, without: Dataset | None = None, must: bool = False
+        self, feed: _Feed, model: TrainedModel, without: Dataset | None = None, must: bool = False
     ) -> None:
         lessons = feed.rows.read(without)
         has_worked = feed.layer is not None or self._inherited is not None or self._is_outdated
@@ -234,7 +234,7 @@ class QuickKeeper:
             first_answers = _first_answers(feed.outlook) or self._first_answers
             feed.restart(model, lessons, first_answers, without)
 
-    def _publish(self, feed: "_Feed") -> None:
+    def _publish(self, feed: _Feed) -> None:
         if feed is self._feed:
             self._outlook = feed.outlook
             self._inherited = None

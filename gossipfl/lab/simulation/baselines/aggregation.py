@@ -84,7 +84,7 @@ def checked_model(found: ArrayLike, size: int, function: object) -> Vector:
     name = getattr(function, "__qualname__", type(function).__name__)
     try:
         model = np.asarray(found, np.float32)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ConfigError(
             f"{name} must return a model, an array of {size} numbers, not {found!r:.40}"
         ) from None

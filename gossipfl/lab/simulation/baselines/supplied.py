@@ -1,6 +1,5 @@
 """An exchange scheme that a program supplies: what nodes send, and how they merge it."""
 
-import inspect
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Protocol
@@ -8,6 +7,7 @@ from typing import Protocol
 import numpy as np
 from numpy.typing import ArrayLike
 
+from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.baselines.aggregation import checked_model
 from gossipfl.lab.simulation.baselines.dense import Vector
@@ -91,8 +91,8 @@ class SuppliedScheme(Synchronous):
 
     def _create(self, node: int) -> NodeScheme:
         try:
-            takes_rng = "rng" in inspect.signature(self._make).parameters
-        except (TypeError, ValueError):  # some callables have no signature
+            takes_rng = "rng" in signature_of(self._make).parameters
+        except TypeError, ValueError:  # some callables have no signature
             takes_rng = False
         given = {"rng": stream(self.world.seed, "scheme", node)} if takes_rng else {}
         return self._make(self.world.initial.copy(), **given)

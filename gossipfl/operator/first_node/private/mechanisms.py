@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from os import urandom
 from pathlib import Path
-from typing import Any, Final, NoReturn, TypeVar
+from typing import Any, Final, NoReturn
 
 import numpy as np
 
@@ -22,8 +22,6 @@ from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.files import read_present, write_private
 from gossipfl.data.sampling.days import days_of_times
 from gossipfl.errors import StateError, TooFewRows
-
-T = TypeVar("T")
 
 # Of the budget. The rest has to suffice for a batch, or the device would hold up its group.
 SHARE_MAX: Final = 0.65
@@ -63,7 +61,7 @@ class Notes:
         with suppress(ValueError, TypeError, LookupError, StateError):
             self.results = dict(json.loads(read_present(path, NOTES_BYTES_MAX))[subject])
 
-    def once(self, name: str, measure: Callable[[], T]) -> T:
+    def once[T](self, name: str, measure: Callable[[], T]) -> T:
         if name not in self.results:
             self.put(name, measure())
         result: T = self.results[name]

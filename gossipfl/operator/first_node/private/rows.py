@@ -46,17 +46,17 @@ class Cells:
     def have(self, *forms: Form) -> Mask:
         return np.isin(self.forms, forms)
 
-    def take(self, kept: Mask) -> "Cells":
+    def take(self, kept: Mask) -> Cells:
         texts = [text for text, is_kept in zip(self.texts, kept, strict=False) if is_kept]
         return evolve(self, forms=self.forms[kept], numbers=self.numbers[kept], texts=texts)
 
-    def only(self, kept: Mask) -> "Cells":
+    def only(self, kept: Mask) -> Cells:
         """The other cells become blank, and keep their places."""
         texts = [text if is_kept else "" for text, is_kept in zip(self.texts, kept, strict=False)]
         forms = np.where(kept, self.forms, Form.MISSING)
         return evolve(self, forms=forms, numbers=np.where(kept, self.numbers, np.nan), texts=texts)
 
-    def relabelled(self, meant: Mapping[str, str]) -> "Cells":
+    def relabelled(self, meant: Mapping[str, str]) -> Cells:
         """meant: the pairs of --labels."""
         return evolve(self, texts=[meant.get(text, text) for text in self.texts])
 

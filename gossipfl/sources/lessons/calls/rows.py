@@ -51,7 +51,7 @@ class _Lane(NamedTuple):
                 return None
         try:
             number = float(cell)  # type: ignore[arg-type]
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return cell
         is_valid = math.isfinite(number) and number not in self.codes
         return number * self.factor + self.shift if is_valid else None

@@ -38,7 +38,7 @@ def decode_label(content: bytes) -> Cell:
     """None if it is damaged."""
     try:
         cell = unpack(content)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return None
     return cell if isinstance(cell, float | str) else None
 
@@ -110,7 +110,7 @@ class Codec:
         try:
             if _checksum(name, until_s, since_s, body) != checksum:
                 return None
-        except (TypeError, struct.error):
+        except TypeError, struct.error:
             return None
         values, given_s, _, rows, numbers, *_ = unpack(body)
         count = 0
@@ -141,7 +141,7 @@ class Codec:
             values, given_s, units, rows, numbers, time_s, *further = unpack(body)
             readings = [dict(zip(self._names_of(keys), cells, strict=True)) for keys, cells in rows]
             spellings = tuple(map(self._names.__getitem__, numbers))
-        except (KeyError, TypeError, struct.error):
+        except KeyError, TypeError, struct.error:
             return None
         return Result(
             since_s,

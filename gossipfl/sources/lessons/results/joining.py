@@ -77,7 +77,7 @@ class Joined:
         """Whether it only adds one example."""
         return not self.parts and sum(map(len, self.additions)) == 1
 
-    def extend(self, other: "Joined") -> None:
+    def extend(self, other: Joined) -> None:
         self.parts += other.parts
         self.additions += other.additions
         self.rows.update(other.rows)

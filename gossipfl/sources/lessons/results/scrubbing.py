@@ -45,7 +45,7 @@ def scrub_and_close(db: sqlite3.Connection, path: Path, *, is_verified: bool) ->
             if traces:
                 file.flush()
                 os.fsync(file.fileno())
-    except (OSError, sqlite3.Error):
+    except OSError, sqlite3.Error:
         return False
     return True
 

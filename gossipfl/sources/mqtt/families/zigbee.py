@@ -197,7 +197,7 @@ def _descriptions(base: str, text: str) -> Iterator[Description]:
     while found := gap.match(text, place):
         try:
             device, place = decoder.raw_decode(text, found.end())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return
         topic = f"{base}/{as_text(as_object(device).get('friendly_name'))}"
         address = as_text(as_object(device).get("ieee_address")).lower()

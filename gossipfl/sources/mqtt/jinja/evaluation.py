@@ -4,12 +4,12 @@ One difference is intended: the default of a filter never replaces a failed read
 `float(0)` would turn a dead sensor into 0.
 """
 
-import inspect
 import math
 import operator
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
+from gossipfl.common.signatures import signature_of
 from gossipfl.sources.mqtt.jinja.parser import Node, Unsupported
 
 # Stands for a key that a message lacks.
@@ -50,7 +50,7 @@ def _round(value: Any, precision: int = 0, method: str = "common", default: obje
 def _is_number(value: Any) -> bool:
     try:
         return math.isfinite(float(value))
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         return False
 
 
@@ -152,8 +152,8 @@ def check(tree: Node) -> None:
             continue
         try:
             plain, named = _arguments(node, lambda _: None)
-            inspect.signature(_OPERATIONS[node.kind]).bind(*plain, **named)
-        except (KeyError, TypeError):
+            signature_of(_OPERATIONS[node.kind]).bind(*plain, **named)
+        except KeyError, TypeError:
             raise Unsupported(node.kind.lstrip("|")) from None
 
 
@@ -161,7 +161,7 @@ def evaluate(tree: Node, leaf: object) -> object:
     """The output of a checked tree whose leaves are all the same value. None if it fails."""
     try:
         found = _value(tree, leaf)
-    except (ValueError, TypeError, ArithmeticError):
+    except ValueError, TypeError, ArithmeticError:
         return None
     return None if found is UNDEFINED or isinstance(found, dict | list) else found
 

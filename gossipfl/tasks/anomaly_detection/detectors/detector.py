@@ -81,7 +81,7 @@ class Scores(_Rows):
     )
 
     @classmethod
-    def of_columns(cls, columns: NDArray[np.floating]) -> "Scores":
+    def of_columns(cls, columns: NDArray[np.floating]) -> Scores:
         """The scores of rows that are as anomalous as their worst column."""
         found = np.minimum(np.nan_to_num(columns), SCORE_MAX).astype(np.float32)
         return cls(found.max(axis=1), found.argmax(axis=1), found)
@@ -91,7 +91,7 @@ class Scores(_Rows):
         """bool[n]: whether each row is anomalous."""
         return np.asarray(self.score >= 1)
 
-    def divided(self, divisors: Float32Array) -> "Scores":
+    def divided(self, divisors: Float32Array) -> Scores:
         """Lower by a divisor f32[n] for each row."""
         score = self.score / divisors
         columns = self.columns / divisors[:, None]

@@ -69,12 +69,12 @@ class Frozen:
         is_setting = self.rows[:, 0] >= UNLIMITED
         return np.asarray(is_rest | is_setting)
 
-    def scaled(self, factors: Float64Array) -> "Frozen":
+    def scaled(self, factors: Float64Array) -> Frozen:
         """Return a copy that allows runs longer by these factors f64[k]."""
         rows = self.rows * factors[: len(self.rows), None]
         return attrs.evolve(self, rows=np.minimum(rows, UNLIMITED))
 
-    def including(self, rows: Observed) -> "Frozen":
+    def including(self, rows: Observed) -> Frozen:
         """Return a copy that ignores the columns frozen in these rows: they can evidently rest."""
         is_frozen = np.asarray((self.scores(rows).columns >= 1).any(axis=0))
         return attrs.evolve(self, rows=np.where(is_frozen[:, None], UNLIMITED, self.rows))

@@ -70,11 +70,11 @@ class Limits:
         """The scores of rows f32[n, w], in any order."""
         return Scores.of_columns(self._distances(readings) / self.margin)
 
-    def scaled(self, factors: Float64Array) -> "Limits":
+    def scaled(self, factors: Float64Array) -> Limits:
         """Return a copy with margins that are wider by these factors f64[k]."""
         return attrs.evolve(self, margin=np.minimum(self.margin * factors, UNLIMITED))
 
-    def including(self, rows: Observed) -> "Limits":
+    def including(self, rows: Observed) -> Limits:
         """Return a copy that accepts these rows. Their anomalous columns get wider margins."""
         distances = np.nan_to_num(self._distances(rows.readings))
         farthest = distances.max(axis=0, initial=0)

@@ -191,7 +191,7 @@ class NormalReadings:
             LIMITS: Scores.of_columns(np.where(is_cause, limits, limits / divisors[:, None])),
         }
 
-    def scaled(self, factors: Float64Array) -> "NormalReadings":
+    def scaled(self, factors: Float64Array) -> NormalReadings:
         """With thresholds that are higher by these factors f64[DETECTORS, k]."""
         return attrs.evolve(
             self,
@@ -203,9 +203,7 @@ class NormalReadings:
             relations=self.relations and self.relations.scaled(factors[RELATIONS]),
         )
 
-    def related(
-        self, readings: Float32Array, rare: Sequence[Float32Array] = ()
-    ) -> "NormalReadings":
+    def related(self, readings: Float32Array, rare: Sequence[Float32Array] = ()) -> NormalReadings:
         """With the relations in normal rows f32[n, w].  rare: the rows of each rare state."""
         places = np.arange(self.states.columns)
         own = np.where(np.isin(places, self.ignored), np.nan, readings[:, : len(places)])
@@ -239,7 +237,7 @@ class NormalReadings:
             found[SCHEDULE] = self.schedule.single(readings)
         return highest([*self._explained(found, self.novelty(readings, 1)).values()])
 
-    def including(self, rows: Observed, cause: int, *, is_brief: bool = False) -> "NormalReadings":
+    def including(self, rows: Observed, cause: int, *, is_brief: bool = False) -> NormalReadings:
         """Rows like these are normal, too. See `States.including` and `Relations.including`."""
         return attrs.evolve(
             self,

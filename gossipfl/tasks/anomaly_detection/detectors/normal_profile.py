@@ -99,13 +99,13 @@ class NormalProfile:
         if self.restless is not None and self.restless.shape[1:] != (2,):
             raise ValueError("an hour and a column in each row")
 
-    def scaled(self, factors: Float64Array) -> "NormalProfile":
+    def scaled(self, factors: Float64Array) -> NormalProfile:
         """With thresholds that are higher by these factors f64[DETECTORS, k]."""
         readings = self.readings and self.readings.scaled(factors)
         threshold = self.threshold * float(factors[FORECASTS].max())
         return attrs.evolve(self, readings=readings, threshold=threshold)
 
-    def shared(self) -> "NormalProfile":
+    def shared(self) -> NormalProfile:
         """The part of the profile that neighbours get."""
         return attrs.evolve(self, readings=None, accepted=None, window=0)
 
@@ -142,7 +142,7 @@ def decode_profile(packed: bytes, columns: int) -> NormalProfile:
             statistics=more.get("statistics", b""),
             **{name: unpack(more[name]) for name in _ARRAYS if name in more},
         )
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         raise ValueError("not the usual errors of a device") from None
     if len(found.centre) != columns:
         raise ValueError("the usual errors of other columns")

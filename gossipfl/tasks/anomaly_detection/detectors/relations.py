@@ -118,12 +118,12 @@ class Relations:
         worst = np.take_along_axis(residuals * self.units, scores.argmax(axis=1)[:, None], axis=1)
         return np.where(scores.max(axis=1) >= 1, worst[:, 0], 0)
 
-    def scaled(self, factors: Float64Array) -> "Relations":
+    def scaled(self, factors: Float64Array) -> Relations:
         """With limits that are higher by these factors f64[TESTS, k]."""
         limits = self.limits * factors[:, : self.columns]
         return attrs.evolve(self, limits=np.minimum(limits, UNLIMITED))
 
-    def including(self, rows: Observed, cause: int, *, is_brief: bool = False) -> "Relations":
+    def including(self, rows: Observed, cause: int, *, is_brief: bool = False) -> Relations:
         """With higher limits for the columns that would make rows like these anomalous.
 
         cause: the column that was blamed for them, or -1. If it moves the residuals of the others,

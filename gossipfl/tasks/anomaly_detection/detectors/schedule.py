@@ -86,12 +86,12 @@ class Schedule:
         is_anomaly = scores.max(axis=0) >= 1
         return np.where(is_anomaly, offsets, np.nan)
 
-    def scaled(self, factors: Float64Array) -> "Schedule":
+    def scaled(self, factors: Float64Array) -> Schedule:
         """Return a copy with margins that are wider by these factors f64[k]."""
         margin = self.margin * factors[: self.columns]
         return attrs.evolve(self, margin=np.minimum(margin, UNLIMITED))
 
-    def including(self, rows: Observed) -> "Schedule":
+    def including(self, rows: Observed) -> Schedule:
         """Return a copy that accepts these rows. Their anomalous columns get wider margins.
 
         The margins grow at all times, because an event lasts longer than the few rows that are

@@ -135,7 +135,7 @@ class State:
         )
         return np.stack([alone, among], axis=1), np.einsum("ij,ij->i", alone, pulls)
 
-    def scaled(self, factors: Float64Array) -> "State":
+    def scaled(self, factors: Float64Array) -> State:
         """With limits that are higher by these factors f64[c]."""
         limits, peaks, averages = (
             np.minimum(each * factors, UNLIMITED)
@@ -219,7 +219,7 @@ class States:
         """Number of columns that are scored."""
         return len(self.known[0].mean)
 
-    def scaled(self, factors: Float64Array) -> "States":
+    def scaled(self, factors: Float64Array) -> States:
         """With limits that are higher by these factors f64[k]."""
         known = tuple(each.scaled(factors[: self.columns]) for each in self.known)
         return States(known, self.accepted)
@@ -357,7 +357,7 @@ class States:
         offsets = placed.distances * np.stack([each.units for each in self.known])[placed.states]
         return _further(offsets, placed.distances)
 
-    def including(self, rows: Observed, cause: int) -> "States":
+    def including(self, rows: Observed, cause: int) -> States:
         """With wider limits for the columns that make the last of these rows anomalous.
 
         cause: the column that was blamed for them. It comes first, if it is off.
@@ -376,7 +376,7 @@ class States:
             found = found._wherever_placed(widened, rows.readings)
         return found._with_averages(rows, cause) if len(rows) else found
 
-    def _wherever_placed(self, columns: Mask, readings: Float32Array) -> "States":
+    def _wherever_placed(self, columns: Mask, readings: Float32Array) -> States:
         """With limits for these columns that fit the rows in each state that they can be put in.
 
         If several columns are accepted, those that are left hardly show the state. Equal rows
@@ -398,7 +398,7 @@ class States:
                 known[place] = attrs.evolve(state, limits=limits, peaks=peaks, averages=averages)
         return States(tuple(known), self.accepted)
 
-    def _with_averages(self, rows: Observed, cause: int) -> "States":
+    def _with_averages(self, rows: Observed, cause: int) -> States:
         """With higher limits for the cause, and for columns that reach theirs in these rows."""
         statistics, main = self.statistics(self.place(rows.readings), rows.readings, rows.whole)
         means = np.nansum(statistics, axis=0) / np.maximum((~np.isnan(statistics)).sum(axis=0), 1)
@@ -412,7 +412,7 @@ class States:
             known[place] = attrs.evolve(state, averages=np.where(is_off, needed, state.averages))
         return States(tuple(known), self.accepted)
 
-    def _widened(self, column: int, readings: Float32Array) -> "States":
+    def _widened(self, column: int, readings: Float32Array) -> States:
         """By the same amount in each state that the switches of these rows allow."""
         left_out = self.directions.any(axis=0) | (np.arange(self.columns) == column)
         places, _, whole = self._without(readings, left_out)

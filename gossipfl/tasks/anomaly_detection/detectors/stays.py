@@ -66,11 +66,11 @@ class Stays:
         most = np.where(self.sides(rows.readings) == 1, self.rows[1], self.rows[0])
         return Scores.of_columns(rows.repeats[:, -len(self.cuts) :] / most)
 
-    def scaled(self, factors: Float64Array) -> "Stays":
+    def scaled(self, factors: Float64Array) -> Stays:
         """With stays that are longer by these factors f64[k]."""
         return Stays(self.cuts, np.minimum(self.rows * factors, UNLIMITED))
 
-    def including(self, rows: Observed) -> "Stays":
+    def including(self, rows: Observed) -> Stays:
         """Without a limit for the stays that are too long in the last of these rows."""
         last = rows.take(slice(-1, None))
         is_long = self.scores(last).columns >= 1

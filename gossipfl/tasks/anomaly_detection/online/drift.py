@@ -55,7 +55,7 @@ class Drift:
     off_s: Float64Array
 
     @classmethod
-    def measure(cls, first: Relations, rows: DatedRows) -> "Drift":
+    def measure(cls, first: Relations, rows: DatedRows) -> Drift:
         """rows: the normal ones from which the relations were measured."""
         residuals = first.residuals(rows.lanes)
         days = [own for _, own in rows.days()]

@@ -80,9 +80,9 @@ class ScoredRow:
     frozen_s: float = 0.0
     reading: float = math.nan
     still: tuple[tuple[int, float], ...] = ()
-    without: Callable[[frozenset[int]], "ScoredRow"] | None = None
+    without: Callable[[frozenset[int]], ScoredRow] | None = None
 
-    def beside(self, events: Iterable["Event"]) -> "ScoredRow":
+    def beside(self, events: Iterable[Event]) -> ScoredRow:
         """The row without the columns of these events."""
         columns = frozenset(place for each in events for place in (each.cause, *each.involved))
         if not (columns and self.is_anomaly):
@@ -233,7 +233,7 @@ class Events:
         """The newest event that lasts."""
         return next(reversed(self.lasting), None)
 
-    def without(self, events: Sequence[Event]) -> "Events":
+    def without(self, events: Sequence[Event]) -> Events:
         """A shallow copy that lacks these events."""
         others = copy(self)
         others.known = [event for event in self.known if event not in events]
@@ -363,7 +363,7 @@ class Events:
             if size > PEAKS_BYTES_MAX:
                 each.peak = each.onset = None
 
-    def add_history(self, found: "Events") -> None:
+    def add_history(self, found: Events) -> None:
         """Take the events in earlier rows. Of two that overlap, the longer one counts."""
         joined: list[Event] = []
         for each in found.lasting:

@@ -63,21 +63,21 @@ class Forecasts:
         """f32[n, w], see `Measured`."""
         return example_lanes(self.features, self.targets, schema)
 
-    def without_windows(self, schema: Schema) -> "Forecasts":
+    def without_windows(self, schema: Schema) -> Forecasts:
         """Only what `lanes` needs, so that copies are small."""
         return Forecasts(self.features[:, -schema.width :], self.targets)
 
-    def take(self, chosen: Mask) -> "Forecasts":
+    def take(self, chosen: Mask) -> Forecasts:
         """Some of the rows."""
         held = int(chosen[len(chosen) - self.held :].sum())
         return Forecasts(self.features[chosen], self.targets[chosen], held)
 
-    def held_back(self) -> "Forecasts | None":
+    def held_back(self) -> Forecasts | None:
         """The rows on which the model does not train."""
         start = len(self.targets) - self.held
         return Forecasts(self.features[start:], self.targets[start:]) if self.held else None
 
-    def copy(self) -> "Forecasts":
+    def copy(self) -> Forecasts:
         """Free of the larger arrays that these can be a part of."""
         return attrs.evolve(self, features=self.features.copy(), targets=self.targets.copy())
 

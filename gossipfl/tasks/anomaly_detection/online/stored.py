@@ -69,7 +69,7 @@ def decode_stored(values: Any, schema: Schema) -> Stored:
     """The reverse of `encode`. None, or an unreadable value, gives a new machine."""
     try:
         return _decode(values, schema)
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         return Stored(upkeep=Upkeep(schema, NormalRows(), Events()))
 
 

@@ -119,7 +119,7 @@ class ScoredStretch:
         # Rows before a normal row change nothing if they are normal themselves.
         matters = self.is_anomaly[places] | np.append(True, self.is_anomaly[places[:-1]])
         matters[-1] = True
-        found = [*map(self._row, places[matters].tolist(), times[matters].tolist())]
+        found = [*map(self._row, places[matters].tolist(), times[matters].tolist(), strict=False)]
         found += [x for x, _ in self._spikes if x.time_s <= times[-1] + 2 * self._schema.step_s]
         return sorted(found, key=lambda row: row.time_s)
 

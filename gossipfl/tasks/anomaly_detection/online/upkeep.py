@@ -131,7 +131,7 @@ class Upkeep:
 
     def guided_from(
         self, start_s: float, rows: DatedRows, model: UsableModel, faulty: Faulty
-    ) -> "Upkeep | None":
+    ) -> Upkeep | None:
         """A copy that is guided from a Unix time on. None if too few earlier rows are sound."""
         guided = attrs.evolve(self, first_s=float(rows.times[0]), done_s=start_s)
         guided.advance(Cause.FIRST_ROWS)

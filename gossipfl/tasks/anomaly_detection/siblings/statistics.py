@@ -54,7 +54,7 @@ class Statistics:
     def covariance(self) -> Float64Array:
         return self.correlation * np.outer(self.deviation, self.deviation)
 
-    def of_columns(self, chosen: Mask) -> "Statistics":
+    def of_columns(self, chosen: Mask) -> Statistics:
         return Statistics(
             days=self.days,
             mean=self.mean[chosen],
@@ -99,7 +99,7 @@ def decode_statistics(packed: bytes, columns: int) -> Statistics:
             repeats=repeats,
         )
         _check(statistics)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ValueError("not the statistics of a machine") from None
     return statistics
 

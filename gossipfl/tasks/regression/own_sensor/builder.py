@@ -33,7 +33,7 @@ class Present:
     readings: Float64Array
     typical: Float64Array
 
-    def take(self, rows: IndexArray) -> "Present":
+    def take(self, rows: IndexArray) -> Present:
         return Present(self.readings[rows], self.typical[rows])
 
 

@@ -57,7 +57,7 @@ class Outcome:
     def found(self) -> int:
         return int(np.isfinite(self.delays).sum())
 
-    def late(self, complete: "Outcome") -> int:
+    def late(self, complete: Outcome) -> int:
         return int((self.delays - complete.delays >= LATE_ROWS).sum())
 
 

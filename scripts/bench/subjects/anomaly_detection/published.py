@@ -40,7 +40,7 @@ class Recording:
     rows: Sequence[Sequence[object]]
     events: Flags
 
-    def part(self, start: int, end: int | None = None) -> "Recording":
+    def part(self, start: int, end: int | None = None) -> Recording:
         return Recording(self.names, self.rows[start:end], self.events[start:end])
 
     def write(self, path: Path) -> Path:

@@ -29,7 +29,7 @@ TIME_MAX: Final = 0.33
 BYTES_MAX: Final = 0.6
 
 
-def _start(log: Log, home: Path, variables: Mapping[str, str]) -> "subprocess.Popen[bytes]":
+def _start(log: Log, home: Path, variables: Mapping[str, str]) -> subprocess.Popen[bytes]:
     home.mkdir()
     task = log.target, log.named_readings(), log.truth.tolist(), KNOWN, FIRST_ROUNDS
     (home / "task.json").write_text(json.dumps(task))

@@ -67,7 +67,9 @@ def _errors_of_device(log: Log, answers: Float64Array) -> list[float]:
 
 def _errors(logs: Sequence[Log], answers: Sequence[Float64Array]) -> Float64Array:
     """f64[3] in the order of TARGETS, as geometric means of the devices."""
-    return np.asarray(np.exp(np.log([*map(_errors_of_device, logs, answers)]).mean(0)))
+    return np.asarray(
+        np.exp(np.log([*map(_errors_of_device, logs, answers, strict=False)]).mean(0))
+    )
 
 
 def measure(figures: Figures, fleets: Mapping[str, Sequence[Log]]) -> None:

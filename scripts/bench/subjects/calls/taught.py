@@ -4,7 +4,7 @@ import json
 import tempfile
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import pytest
@@ -18,7 +18,6 @@ from scripts.bench.common.figures import progress
 from scripts.bench.subjects.fleets.marked import Marked
 from tests.simulation.drafted import NOW_S, Drafted, Machine
 
-T = TypeVar("T")
 DEVICES: Final = 3
 
 
@@ -30,13 +29,13 @@ class Log(NamedTuple):
     readings: Float64Array
     truth: Float64Array
 
-    def part(self, first: int, end: int) -> "Log":
+    def part(self, first: int, end: int) -> Log:
         return self._replace(readings=self.readings[first:end], truth=self.truth[first:end])
 
-    def take(self, rows: IndexArray) -> "Log":
+    def take(self, rows: IndexArray) -> Log:
         return self._replace(readings=self.readings[rows], truth=self.truth[rows])
 
-    def spread(self, count: int) -> "Log":
+    def spread(self, count: int) -> Log:
         """At most this many rows, evenly spread over the log, as overrides or samples would be."""
         count = min(count, len(self.truth))
         return self.take(np.arange(count) * len(self.truth) // count)
@@ -60,7 +59,7 @@ def read_logs(folder: Path, target: str = "") -> list[Log]:
     return logs
 
 
-def simulate(story: Callable[[Drafted], Awaitable[T]]) -> T:
+def simulate[T](story: Callable[[Drafted], Awaitable[T]]) -> T:
     with (
         tempfile.TemporaryDirectory(prefix="gossipfl-") as folder,
         pytest.MonkeyPatch.context() as patch,

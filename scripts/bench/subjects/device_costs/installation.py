@@ -192,8 +192,8 @@ def measure_log(figures: Figures, quick: bool) -> None:
         for kind, options in list(LOG_MODELS.items())[: small(None, 1)]:
             home = folder / kind
             home.mkdir()
-            for command, peak_mb in _peaks(home, str(folder / "log.csv"), options).items():
-                figures.add(f"{kind}-{command}", peak_mb, "MB", "<=", PEAK_MB)
+            for command, megabytes in _peaks(home, str(folder / "log.csv"), options).items():
+                figures.add(f"{kind}-{command}", megabytes, "MB", "<=", PEAK_MB)
 
 
 def _admit(home: Path, name: str) -> None:

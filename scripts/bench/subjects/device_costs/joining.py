@@ -39,7 +39,7 @@ class Host:
         variables = {**os.environ, "HOME": str(home), "XDG_CACHE_HOME": cache}
         self._run = partial(trio.run_process, cwd=home, env=variables, deliver_cancel=_kill)
 
-    async def run(self, *arguments: str) -> "CompletedProcess[bytes]":
+    async def run(self, *arguments: str) -> CompletedProcess[bytes]:
         """Run a command to its end."""
         self.commands.append(arguments)
         command = [*self._program, *arguments]

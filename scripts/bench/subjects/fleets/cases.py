@@ -119,7 +119,7 @@ class Errors:
     trees: Float64Array
 
     @property
-    def beside_rival(self) -> "Errors":
+    def beside_rival(self) -> Errors:
         """The same, with the rival in the place of the lone node."""
         return evolve(self, alone=self.rival)
 
@@ -132,7 +132,7 @@ class Errors:
         change = errors - self.alone if self.is_share else errors / self.alone - 1
         return int((change > MARGIN).sum())
 
-    def of(self, names: Sequence[str]) -> "Errors":
+    def of(self, names: Sequence[str]) -> Errors:
         """Those of some devices."""
         kept = [self.names.index(name) for name in names]
         _, _, *columns = astuple(self, recurse=False)

@@ -40,7 +40,7 @@ class Table:
     parts: Cells
 
     @classmethod
-    def read(cls, path: Path, *, keeps_times: bool = False) -> "Table":
+    def read(cls, path: Path, *, keeps_times: bool = False) -> Table:
         """Without marks, the last quarter is the test."""
         content = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
         header, *rows = csv.reader(content.decode().splitlines())
@@ -77,7 +77,7 @@ class Marked:
         target: str = "",
         *,
         keeps_times: bool = False,
-    ) -> "Marked":
+    ) -> Marked:
         """devices: only this many.  target: replaces set.json."""
         files = sorted(folder.glob("*.csv*"))[:devices]
         tables = {

@@ -58,7 +58,7 @@ class Logs:
     cells: Sequence[Cells]
 
     @classmethod
-    def read(cls, folder: Path, target: str) -> "Logs":
+    def read(cls, folder: Path, target: str) -> Logs:
         files = sorted(folder.glob("*.csv"))
         tables = [[*csv.reader(file.read_text().splitlines())] for file in files]
         longest = sorted(tables, key=len, reverse=True)[:DEVICES]
@@ -146,7 +146,7 @@ def measure(
             for _ in range(PATIENCE):
                 learn(others[-1], wait, ROUNDS)
                 later = (_ask(computer, logs.header, rows) for computer, rows in pairs)
-                if not any(map(np.array_equal, answers, later)):
+                if not any(map(np.array_equal, answers, later, strict=False)):
                     break
             for computer in computers:
                 status = json.loads(computer.run("status", "--state", "state", "--json"))

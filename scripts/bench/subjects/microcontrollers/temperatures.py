@@ -85,7 +85,7 @@ class Series:
     times_s: np.ndarray
     readings: np.ndarray
 
-    def between(self, start_s: float, end_s: float) -> "Series":
+    def between(self, start_s: float, end_s: float) -> Series:
         kept = (self.times_s >= start_s) & (self.times_s < end_s)
         return Series(self.name, self.times_s[kept], self.readings[kept])
 

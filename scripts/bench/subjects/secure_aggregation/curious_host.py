@@ -49,7 +49,7 @@ class View:
     pulls: their sum.  gains: by how much each has reduced the loss of the odd rows.
     """
 
-    def __init__(self, scene: "Scene") -> None:
+    def __init__(self, scene: Scene) -> None:
         self._scene = scene
         self.pulls: dict[int, Floats] = defaultdict(float)
         self.gains: dict[int, list[Floats]] = defaultdict(list)

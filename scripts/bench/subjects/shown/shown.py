@@ -64,7 +64,7 @@ class Outcome:
     least: float
 
     @classmethod
-    def of(cls, claim: Claim) -> "Outcome":
+    def of(cls, claim: Claim) -> Outcome:
         is_share = claim.gain.is_share
         power = 1.0 if is_share else 0.5
         errors = [float(losses.mean()) ** power for losses in (claim.together, claim.alone)]

@@ -73,7 +73,7 @@ def read_set(path: Path) -> DataSet:
                 for part in ("train", "test")
             )
             groups = file.get("group_train")
-    except (KeyError, OSError, ValueError, zipfile.BadZipFile):
+    except KeyError, OSError, ValueError, zipfile.BadZipFile:
         needed = "the numeric arrays X_train, y_train, X_test and y_test"
         raise ValueError(f"{path} needs {needed}") from None
     if groups is None:

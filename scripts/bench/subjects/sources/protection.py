@@ -137,5 +137,5 @@ async def _page(port: int) -> None:
                     await stream.send_all(f"GET / HTTP/1.1\r\nHost: {HOST}\r\n\r\n".encode())
                     if b" 200 " in await stream.receive_some():
                         return
-            except (OSError, trio.BrokenResourceError):
+            except OSError, trio.BrokenResourceError:
                 await trio.sleep(0.1)

@@ -182,7 +182,7 @@ class Cluster:
     operator: Operator
 
     @classmethod
-    async def create(cls, rig: Rig, names: Sequence[str]) -> "Cluster":
+    async def create(cls, rig: Rig, names: Sequence[str]) -> Cluster:
         history = write_history(rig, names)
         if SMOKE:  # its nodes have no model, and so start sooner
             return cls(rig, history, Operator.create(rig.folder / "cold", Draft.of("cold", {})))

@@ -147,7 +147,7 @@ class Contest:
     def measure(self, turns: int) -> None:
         for _ in range(turns):
             taken = map(turn, self._calls)
-            self._best = list(map(min, self._best, taken))
+            self._best = list(map(min, self._best, taken, strict=False))
 
     def found(self) -> Found:
         entropy = entropy_bytes(self._codec, self._payload)

@@ -57,7 +57,7 @@ class Rows:
     features: Floats
     classes: Places
 
-    def take(self, chosen: Flags | Places) -> "Rows":
+    def take(self, chosen: Flags | Places) -> Rows:
         return Rows(self.features[chosen], self.classes[chosen])
 
 

@@ -238,7 +238,7 @@ class DigitsTask:
     judge: Evaluator
     directory: tempfile.TemporaryDirectory[str]
 
-    def __enter__(self) -> "DigitsTask":
+    def __enter__(self) -> DigitsTask:
         return self
 
     def __exit__(self, *_: object) -> None:

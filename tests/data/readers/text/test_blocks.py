@@ -35,7 +35,7 @@ LOG_LINES = st.one_of(
 
 def open_builder():
     layout = Layout(",", ("flow", "mode", "power"), 1, holds=("number", "", "number"))
-    wanted = [*map(Wanted, range(3), layout.names, ("numbers", "words", "numbers"))]
+    wanted = [*map(Wanted, range(3), layout.names, ("numbers", "words", "numbers"), strict=False)]
     return Builder("log", layout, wanted, 1, DayFirst(), earlier=100)
 
 

@@ -241,7 +241,7 @@ def _pickled_array(content: bytes) -> np.ndarray:
         cells = max((value for _, value in found if isinstance(value, bytes)), key=len)
         order = "F" if ("NEWTRUE", None) in found else "C"
         return np.frombuffer(cells, f"<{found[kind][1]}").reshape(shape, order=order)
-    except (ValueError, StopIteration):
+    except ValueError, StopIteration:
         raise LogError("a file is no pickled array of floating-point numbers") from None
 
 

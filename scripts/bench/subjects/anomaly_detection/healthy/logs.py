@@ -65,11 +65,11 @@ class Log:
         """The index of the first row at or after this time."""
         return int(np.searchsorted(self.times_s, time_s))
 
-    def learning(self, days: float) -> "Log":
+    def learning(self, days: float) -> Log:
         """The same log with this many days to learn from."""
         return evolve(self, first_judged=self.row_at(self.times_s[0] + days * DAY_S))
 
-    def part(self, start: int, end: int | None = None) -> "Log":
+    def part(self, start: int, end: int | None = None) -> Log:
         """A log of these rows only, with the faults that overlap them."""
         times_s = self.times_s[start:end]
         return evolve(

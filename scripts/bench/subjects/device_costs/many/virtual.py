@@ -11,7 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import pytest
 import trio
@@ -45,7 +45,6 @@ KINDS: Final = {
 }
 KIND_OF: Final = {name: kind for kind, names in KINDS.items() for name in names}
 JOBS: Final = {ADDITIONS_JOB: "additions", ARCHIVE_JOB: "archive"}
-T = TypeVar("T")
 
 
 class VirtualFleet(Drafted):
@@ -129,7 +128,7 @@ def _kind_of(message: Message) -> str:
     return KIND_OF.get(type(message).__name__, "others")
 
 
-def simulate(live: Callable[[VirtualFleet], Awaitable[T]]) -> T:
+def simulate[T](live: Callable[[VirtualFleet], Awaitable[T]]) -> T:
     """The result of `live` for a new, empty fleet."""
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))

@@ -67,7 +67,10 @@ def measure(seeds: Sequence[int], quick: bool, figures: Figures) -> None:
             continue
         curves = {each: [_run(rows, each, partition, seed) for seed in seeds] for each in ROUNDS}
         areas = {each: _mean(map(_area, found)) for each, found in curves.items()}
-        sent = {each: _mean(map(_reached, found, curves[FEDAVG])) for each, found in curves.items()}
+        sent = {
+            each: _mean(map(_reached, found, curves[FEDAVG], strict=False))
+            for each, found in curves.items()
+        }
         print(f"hegedus {name}: mean error up to {BUDGET_BYTES / 1000:.0f} kB, kB to the target")
         for each in ROUNDS:
             print(f"  {each:24} {areas[each]:.4f} {sent[each] / 1000:7.2f}", flush=True)

@@ -95,7 +95,7 @@ class Crowd:
                 client = Client(self._manifest, self._scheme, membership, number)
                 nursery.start_soon(self._live, client, dials, address)
 
-    async def _live(self, client: "Client", dials: trio.CapacityLimiter, address: str) -> None:
+    async def _live(self, client: Client, dials: trio.CapacityLimiter, address: str) -> None:
         async with dials:
             neighbour = await client.connect(address)
             await client.send_update(Purpose.JOIN)
