@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, Self
 
 import attrs
 from attrs.validators import deep_iterable, ge, gt, in_, le, lt, optional
@@ -545,7 +545,7 @@ class NodeConfig(Sensitivity, FormatFields):
         return find_names(self.data, self.machine, is_divided=is_divided)
 
     @cached_property
-    def machines(self) -> Mapping[str, NodeConfig]:
+    def machines(self) -> Mapping[str, Self]:
         """The settings of each machine, as if it were the only one. A single one has `ONLY`."""
         names = self.machine_names
         found = {}
