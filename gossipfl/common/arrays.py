@@ -2,7 +2,7 @@
 
 import base64
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -13,6 +13,7 @@ Vector = Float32Array
 Float64Array = NDArray[np.float64]
 Mask = NDArray[np.bool_]
 IndexArray = NDArray[np.int64]
+Real = TypeVar("Real", np.float32, np.float64)
 
 
 def pack_floats(values: NDArray[Any]) -> bytes:
@@ -66,7 +67,7 @@ def runs(values: NDArray[Any]) -> tuple[IndexArray, IndexArray]:
     return starts, np.diff(starts, append=len(values))
 
 
-def softmax[Real: (np.float32, np.float64)](logits: NDArray[Real], axis: int = -1) -> NDArray[Real]:
+def softmax(logits: NDArray[Real], axis: int = -1) -> NDArray[Real]:
     powers: NDArray[Real] = np.exp(logits - logits.max(axis, keepdims=True))
     powers /= powers.sum(axis, keepdims=True)
     return powers

@@ -23,7 +23,7 @@ STEP_MAX_S = 7 * 86_400.0
 CLASS_ROWS_MIN: Final = 5
 
 
-def _finite(_: object, attribute: attrs.Attribute[float], value: float) -> None:
+def _finite(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
     if not isinstance(value, (int, float)) or not math.isfinite(value):
         raise ConfigError(f"{attribute.name} of a column is a finite number, not {value!r}")
 

@@ -104,7 +104,7 @@ async def test_a_raspberry_pi_without_internet_installs_the_wheel_and_learns_wit
     found = shell(
         home_on_aarch64,
         f"cd {home} && export HOME={home}",
-        "python3 -m venv gossipfl && . gossipfl/bin/activate",
+        "python3.14 -m venv gossipfl && . gossipfl/bin/activate",
         mentioned(PAGE, "pip install --no-index --find-links dist gossipfl") + " --no-compile",
         "! python -c 'import numba' && ! python -c 'import llvmlite'",
         f"gossipfl {DOCTOR}",

@@ -103,7 +103,7 @@ class Int8Model:
         """All arrays, concatenated."""
         return b"".join(self.arrays[name].tobytes() for name, _, _ in self.stages.arrays())
 
-    def divided(self, by: np.float32) -> Int8Model:
+    def divided(self, by: np.float32) -> "Int8Model":
         """The same sums with smaller outputs."""
         name = f"steps{len(self.stages.stages) - 1}"
         return attrs.evolve(self, arrays={**self.arrays, name: self.arrays[name] / by})

@@ -105,7 +105,7 @@ class Month:
         share = (week.mean(1) + TINY) / (CALM * month.mean(1) + TINY)
         return np.where(self.is_solar, 1.0, np.square(np.minimum(share, 1)))
 
-    def since_change(self) -> Month:
+    def since_change(self) -> "Month":
         """The same, in which days before a new level count little. Solar power has no new levels,
         only spells of weather.
         """

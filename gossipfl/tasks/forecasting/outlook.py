@@ -63,7 +63,7 @@ class Outlook:
     unit: Float64Array
     inputs: Float32Array
 
-    def put(self, pairs: IndexArray, part: Outlook) -> None:
+    def put(self, pairs: IndexArray, part: "Outlook") -> None:
         """Replace these pairs."""
         self.seasonal[pairs] = part.seasonal
         self.base[pairs] = part.base

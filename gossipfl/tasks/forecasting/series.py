@@ -63,7 +63,7 @@ class Series:
         measured = np.flatnonzero(np.isfinite(self.values))
         return int(measured[-1]) if measured.size else -1
 
-    def part(self, start: int, end: int) -> Series:
+    def part(self, start: int, end: int) -> "Series":
         """The slots from `start` to before `end`, as if there were no others."""
         kept = slice(start, end)
         arrays = self.values[kept], self.known[kept], self.rows[kept]

@@ -263,6 +263,14 @@ def test_the_python_module_needs_only_numpy(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-c", "\n".join(lines)], cwd=tmp_path, check=True)
 
 
+def test_the_python_module_also_suits_python_3_11(tmp_path: Path) -> None:
+    pytest.importorskip("ruff")
+    export_model(some_model(3600, 1, "", blended=True, int8=True), tmp_path / "home.py")
+    # It finds newer syntax, and annotations that an older Python evaluates too early.
+    check = "ruff", "check", "--isolated", "--target-version", "py311", "--select", "F821"
+    subprocess.run([sys.executable, "-m", *check, "home.py"], cwd=tmp_path, check=True)
+
+
 def test_a_program_of_the_user_is_not_overwritten(tmp_path: Path) -> None:
     model = some_model(3600, 0, "", blended=True, int8=False)
     for _ in range(2):
