@@ -6,7 +6,7 @@ import tty
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from pymodbus import FramerType
+from pymodbus import FramerType, ModbusControlBlock
 from pymodbus.constants import ExcCodes
 from pymodbus.exceptions import NoSuchIdException
 from pymodbus.server import ModbusTcpServer
@@ -44,6 +44,13 @@ class ModbusServer:
         await self._server.serve_forever(background=True)
         self.port = self._server.transport.sockets[0].getsockname()[1]
         self.address = f"modbus://127.0.0.1:{self.port}"
+
+    def getMCB(self, unit_id: int) -> ModbusControlBlock:
+        return ModbusControlBlock()
+
+    async def async_setValues(self, unit_id: int, function: int, start: int, values: list[int]):
+        self.requests.append((unit_id, function, start, len(values)))
+        return ExcCodes.ILLEGAL_FUNCTION
 
     async def async_getValues(self, unit_id: int, function: int, start: int, count: int = 1):
         self.requests.append((unit_id, function, start, count))

@@ -7,18 +7,17 @@ from contextlib import suppress
 from typing import Final
 
 import trio
-from pymodbus import ExceptionResponse, ModbusException
 from pymodbus.constants import ExcCodes
-from pymodbus.framer import FramerSocket
-from pymodbus.pdu import DecodePDU, ModbusPDU
-from pymodbus.pdu.register_message import ReadHoldingRegistersResponse
+from pymodbus.framer.base import FramerSocket
+from pymodbus.pdu import ModbusPdu, PDUexception
+from pymodbus.pdu.data_message import PDUreadHoldingRegisters
 
 from gossipfl.sources.modbus.frames import Frame, take_delimited
 from gossipfl.sources.modbus.registers import Table
 
 HOST: Final = "127.0.0.1"
-_DECODER: Final = DecodePDU(is_server=True)
-_FRAMER: Final = FramerSocket(_DECODER)
+_REQUEST_BYTES: Final = 6
+_FRAMER: Final = FramerSocket(is_request=True, get_mcb=None)
 
 
 class Plc:
@@ -35,23 +34,26 @@ class Plc:
 
     async def _converse(self, stream: trio.SocketStream) -> None:
         buffer = bytearray()
-        with suppress(trio.BrokenResourceError, ModbusException):
+        with suppress(trio.BrokenResourceError):
             async for received in stream:
                 buffer += received
                 for frame in take_delimited(buffer, _FRAMER):
                     answer = self._answer(frame)
-                    answer.dev_id = frame.unit_id
                     answer.transaction_id = frame.number
                     await stream.send_all(_FRAMER.buildFrame(answer))
 
-    def _answer(self, frame: Frame) -> ModbusPDU:
-        function = frame.content[0]
-        if frame.unit_id not in self.units:
-            return ExceptionResponse(function, ExcCodes.GATEWAY_NO_RESPONSE)
+    def _answer(self, frame: Frame) -> ModbusPdu:
+        unit_id = frame.unit_id
+        function = frame.content[1]
+        if unit_id not in self.units:
+            return PDUexception(unit_id, function, ExcCodes.GATEWAY_NO_RESPONSE)
         if function != Table.holding:
-            return ExceptionResponse(function, ExcCodes.ILLEGAL_FUNCTION)
-        request = _DECODER.decode(frame.content)
-        registers = self.units[frame.unit_id][request.address : request.address + request.count]
+            return PDUexception(unit_id, function, ExcCodes.ILLEGAL_FUNCTION)
+        request = PDUreadHoldingRegisters(is_request=True, dev_id=unit_id)
+        # `from_bytes` returns a text for an invalid count, and raises for another length.
+        if len(frame.content) != _REQUEST_BYTES or request.from_bytes(frame.content):
+            return PDUexception(unit_id, function, ExcCodes.ILLEGAL_VALUE)
+        registers = self.units[unit_id][request.address : request.address + request.count]
         if len(registers) < request.count:
-            return ExceptionResponse(function, ExcCodes.ILLEGAL_ADDRESS)
-        return ReadHoldingRegistersResponse(registers=registers)
+            return PDUexception(unit_id, function, ExcCodes.ILLEGAL_ADDRESS)
+        return PDUreadHoldingRegisters(is_request=False, dev_id=unit_id, registers=registers)

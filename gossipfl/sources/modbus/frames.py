@@ -9,32 +9,37 @@ from collections.abc import Iterator
 from typing import Final
 
 from attrs import frozen
-from pymodbus import ModbusException
-from pymodbus.framer import FramerAscii, FramerRTU, FramerSocket
-from pymodbus.pdu import DecodePDU, ModbusPDU, bit_message, register_message
+from pymodbus.framer.base import FramerAscii, FramerRTU, FramerSocket
+from pymodbus.pdu import data_message
 
 from gossipfl.sources.modbus.registers import Span, Table
 from gossipfl.sources.modbus.settings import Line
 
 FRAME_MAX: Final = 260
 _EXCEPTION: Final = 0x80
-_REQUESTS: Final[dict[Table, type[ModbusPDU]]] = {
-    Table.coil: bit_message.ReadCoilsRequest,
-    Table.discrete: bit_message.ReadDiscreteInputsRequest,
-    Table.holding: register_message.ReadHoldingRegistersRequest,
-    Table.input: register_message.ReadInputRegistersRequest,
+_READS: Final[
+    dict[Table, type[data_message.PDUreadCoils | data_message.PDUreadHoldingRegisters]]
+] = {
+    Table.coil: data_message.PDUreadCoils,
+    Table.discrete: data_message.PDUreadDiscreteInputs,
+    Table.holding: data_message.PDUreadHoldingRegisters,
+    Table.input: data_message.PDUreadInputRegisters,
 }
-_DECODER: Final = DecodePDU(is_server=False)
-_RTU: Final = FramerRTU(_DECODER)
-_ASCII: Final = FramerAscii(_DECODER)
-_TCP: Final = FramerSocket(_DECODER)
+# Unit id, function code, and the byte count or the code of an exception.
+_HEAD_BYTES: Final = 3
+_RTU: Final = FramerRTU(is_request=False, get_mcb=None)
+_ASCII: Final = FramerAscii(is_request=False, get_mcb=None)
+_TCP: Final = FramerSocket(is_request=False, get_mcb=None)
 
 logging.getLogger("pymodbus").addHandler(logging.NullHandler())
 
 
 @frozen
 class Frame:
-    """number: the transaction number. 0 if the frame has none."""
+    """number: the transaction number. 0 if the frame has none.
+
+    content: the unit id, the function code and the data, which is the form that pymodbus decodes.
+    """
 
     unit_id: int
     number: int
@@ -42,7 +47,13 @@ class Frame:
 
 
 def request_for(span: Span, number: int, line: Line) -> bytes:
-    request = _REQUESTS[span.table](span.unit_id, number, span.start, span.count)
+    request = _READS[span.table](
+        is_request=True,
+        dev_id=span.unit_id,
+        transaction_id=number,
+        address=span.start,
+        count=span.count,
+    )
     return (_ASCII if line.ascii else _RTU if line.rtu else _TCP).buildFrame(request)
 
 
@@ -57,13 +68,14 @@ def take_frames(buffer: bytearray, span: Span, line: Line) -> Iterator[Frame]:
 
 def take_delimited(buffer: bytearray, framer: FramerSocket | FramerAscii) -> Iterator[Frame]:
     while True:
-        used, unit_id, number, content = framer.decode(bytes(buffer))
+        # `handleFrame` would refuse padded answers, and hide the number of one that does not fit.
+        used, unit_id, number, content = framer.intern_decode(bytes(buffer))
         if not used:
             if len(buffer) > FRAME_MAX:
                 buffer.clear()
             return
         del buffer[:used]
-        if content:
+        if len(content) > 1:
             yield Frame(unit_id, number, content)
 
 
@@ -75,7 +87,7 @@ def _find_rtu(received: bytes, span: Span) -> Iterator[Frame]:
             length = 5 if function & _EXCEPTION else 5 + size
             frame = received[at : at + length]
             if len(frame) == length and _RTU.check_CRC(frame[:-2], int.from_bytes(frame[-2:])):
-                yield Frame(unit_id, 0, frame[1:-2])
+                yield Frame(unit_id, 0, frame[:-2])
 
 
 def answer_in(frame: Frame, span: Span) -> list[int] | int | None:
@@ -83,15 +95,16 @@ def answer_in(frame: Frame, span: Span) -> list[int] | int | None:
     # Devices that are no gateways ignore the unit id, and some answer with 0 or 255.
     if frame.unit_id != span.unit_id and not {frame.unit_id, span.unit_id} & {0, 255}:
         return None
-    if frame.content[0] & ~_EXCEPTION != span.table:
+    if len(frame.content) < _HEAD_BYTES or frame.content[1] & ~_EXCEPTION != span.table:
         return None
-    try:
-        answer = _DECODER.decode(frame.content)
-    except ModbusException:
-        return None
-    if answer.isError():
-        return answer.exception_code
+    if frame.content[1] & _EXCEPTION:
+        return frame.content[2]
     size = (span.count + 7) // 8 if span.table.has_bits else 2 * span.count
-    if frame.content[1] != size or len(frame.content) < 2 + size:
+    if frame.content[2] != size:
         return None
-    return [int(each) for each in answer.bits[: span.count] or answer.registers]
+    answer = _READS[span.table](is_request=False, dev_id=frame.unit_id)
+    # pymodbus returns a text if data is missing, but also if padding follows the data.
+    if answer.from_bytes(frame.content[: _HEAD_BYTES + size]):
+        return None
+    values = answer.bits[: span.count] if span.table.has_bits else answer.registers
+    return [int(each) for each in values]

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 import trio
-from pymodbus.framer import FramerRTU
+from pymodbus.framer.base import FramerRTU
 from trio.testing import memory_stream_pair
 
 from gossipfl.common.addresses import parse_source_address
