@@ -60,16 +60,27 @@ class OpcUaServer:
         self.call(self.server.stop())
 
     def set(self, path: str, value: Any, unit: str = "") -> None:
-        """Creates or changes a variable.  value: can be a `ua.Variant` or `ua.DataValue`."""
+        """Creates or changes a variable.
+
+        value: can be a `ua.Variant`, or a `ua.DataValue` if the variable exists.
+        """
         self.call(self._set(path, value, unit))
 
     async def _set(self, path: str, value: Any, unit: str) -> None:
+        if isinstance(value, ua.DataValue):
+            await self.nodes[path].write_data_value(value)
+            return
+        variant = value if isinstance(value, ua.Variant) else ua.Variant.from_python(value)
         if path in self.nodes:
-            await self.nodes[path].write_value(value)
+            await self.nodes[path].write_value(variant.Value, variant.VariantType)
             return
         parent, _, name = path.rpartition("/")
-        own = ua.NodeId(path.replace("/", "."), self.namespace), f"{self.namespace}:{name}"
-        self.nodes[path] = await (await self._folder(parent)).add_variable(*own, value)
+        folder = await self._folder(parent)
+        self.nodes[path] = await folder.add_variable_with_id(
+            ua.NodeId(path.replace("/", "."), self.namespace),
+            ua.QualifiedName(name, self.namespace),
+            variant,
+        )
         if unit:
             units = ua.EUInformation(DisplayName=ua.LocalizedText(unit))
             await self.nodes[path].add_property(self.namespace, "EngineeringUnits", units)

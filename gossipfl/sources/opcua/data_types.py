@@ -145,8 +145,8 @@ def _standard_classes() -> dict[ua.NodeId, type]:
 
 
 def _type_of(field: dataclasses.Field[Any]) -> ua.VariantType:
-    """asyncua annotates fields with texts such as "list[ua.Double]"."""
-    name = str(field.type).rpartition(".")[2].rstrip("]'>")
+    """asyncua annotates fields with texts such as "list[ua.Double]" or "ua.ExpandedNodeIdField"."""
+    name = str(field.type).rpartition(".")[2].rstrip("]'>").removesuffix("Field")
     return _TYPE.__members__.get(name, _TYPE.ExtensionObject)
 
 

@@ -42,7 +42,7 @@ class BoundedClient(Client):  # type: ignore[misc]
     """
 
     def __init__(self, url: str, timeout_s: float) -> None:
-        # Its own watchdog would drop a PLC that takes more than a second for an answer.
+        # Polls detect a dead connection. Its own watchdog would add a request each second.
         super().__init__(url, timeout_s, watchdog_intervall=SESSION_S)
         self.name = self.description = "gossipfl"
         self.application_uri = self.product_uri = "urn:gossipfl"

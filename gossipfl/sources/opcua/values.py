@@ -61,7 +61,7 @@ def readings_of(
         if not is_structure:
             leaves.append((name, *types.named(variable.type, each, type)))
         elif (fields := types.fields(variable.type, each)) is not None:
-            leaves += [(name + ending, *rest) for ending, *rest in fields]
+            leaves += [(name + ending, part, part_type) for ending, part, part_type in fields]
         else:
             return "a structure without a definition or variables for its fields"
         if len(leaves) > (most := max(elements, FIELDS_MAX)):

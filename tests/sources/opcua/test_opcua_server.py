@@ -41,7 +41,7 @@ def plc(tmp_path_factory):
         }.items():
             plc.set(f"Plant/Room/{name}", value)
         room = plc.nodes["Plant/Room"]
-        plc.call(plc.nodes["Plant/Room/Fan"].add_reference(room, ua.ObjectIds.HasComponent))
+        plc.call(plc.nodes["Plant/Room/Fan"].add_reference(room.nodeid, ua.NodeIds.HasComponent))
         plc.set("Line/level", 1.0)
         yield plc
 
@@ -135,7 +135,7 @@ async def test_changes_and_bad_statuses_arrive_by_subscription_or_by_polls(
     async with connected(f"{plc.address}/Line?poll={60 if subscribes else 0.05}") as sink:
         await sink.until(lambda: sink.readings)
         with trio.fail_after(50):  # before the next poll of the subscribed one
-            failed = ua.DataValue(2.0, ua.StatusCode(ua.StatusCodes.BadSensorFailure))
+            failed = ua.DataValue(ua.Variant.from_python(2.0), ua.StatusCode.BadSensorFailure)
             for given, value in ((2.0, 2.0), (failed, None), (3.0, 3.0)):
                 plc.set("Line/level", given)
                 await sink.until(lambda value=value: sink.latest["level"] == value)
@@ -185,21 +185,22 @@ async def test_structures_enumerations_matrices_and_texts_become_readings(plc):
     async def create():
         server, own = plc.server, plc.namespace
         mode = await new_enum(server, own, "Mode", ["Off", "Heating"])
-        double, duration = ua.VariantType.Double, ua.NodeId(ua.ObjectIds.Duration)
-        fields = [new_struct_field("mode", mode), new_struct_field("rest", duration)]
+        fields = [
+            new_struct_field("mode", mode.nodeid),
+            new_struct_field("rest", ua.NodeIds.Duration),
+        ]
         motor, _ = await new_struct(server, own, "Motor", fields)
         fields = [
-            new_struct_field("absent", double, optional=True),
-            new_struct_field("motor", motor),
-            new_struct_field("probes", ua.VariantType.Int16, array=True),
+            new_struct_field("absent", ua.NodeIds.Double, optional=True),
+            new_struct_field("motor", motor.nodeid),
+            new_struct_field("probes", ua.NodeIds.Int16, array=True),
         ]
         pump, (encoding,) = await new_struct(server, own, "Pump", fields)
         body = struct.pack("<Iidihh", 0, 1, 2.5, 2, 7, -8)
         for name, content in (("pump", body), ("torn", body[:-1])):
-            value = ua.Variant(ua.ExtensionObject(encoding.nodeid, content))
+            value = ua.ExtensionObject(encoding.nodeid, content)
             await plc.nodes["Typed"].add_variable(own, name, value, datatype=pump.nodeid)
-        value = ua.Variant(0, ua.VariantType.Int32)
-        await plc.nodes["Typed"].add_variable(own, "mode", value, datatype=mode.nodeid)
+        await plc.nodes["Typed"].add_variable(own, "mode", 0, ua.VariantType.Int32, mode.nodeid)
 
     for name, value in {
         **{"grid": [[1.0, 2.0], [3.0, 4.0]], "air": "21.5 °C", "count": "120", "step": "E12"},
@@ -227,7 +228,7 @@ async def test_structures_of_the_standard_are_read_within_others_and_have_units(
     async def create():
         field = new_struct_field("at", ua.NodeId(ua.ObjectIds.ThreeDVector))
         arm, (encoding,) = await new_struct(plc.server, plc.namespace, "Arm", [field])
-        value = ua.Variant(ua.ExtensionObject(encoding.nodeid, struct.pack("<3d", 4, 5, 6)))
+        value = ua.ExtensionObject(encoding.nodeid, struct.pack("<3d", 4, 5, 6))
         await plc.nodes["Robot"].add_variable(plc.namespace, "arm", value, datatype=arm.nodeid)
         await plc.nodes["Robot/force"].add_property(0, "VectorUnit", unit(b"NEW"))
         await plc.nodes["Robot/force"].add_variable(0, "X", 1.0)
@@ -241,7 +242,7 @@ async def test_structures_of_the_standard_are_read_within_others_and_have_units(
         assert sink.latest == {"arm.at.X": 4, "arm.at.Y": 5, "arm.at.Z": 6, "force.X": 1, "air": 20}
         assert (sink.sensors["force.X"].unit, sink.sensors["air"].unit) == ("N", "°C")
         plc.call(stated.write_value(unit(b"FAH")))
-        plc.set("Robot/air", ua.DataValue(ua.Variant(68.0), ua.StatusCode(0x4000)))
+        plc.set("Robot/air", ua.DataValue(ua.Variant.from_python(68.0), ua.StatusCode(0x4000)))
         await sink.until(lambda: sink.latest["air"] == 68)
         assert sink.sensors["air"].unit == "°F"  # The status says that the semantics have changed.
     plc.call(plc.server.delete_nodes([plc.nodes["Robot"]], recursive=True))

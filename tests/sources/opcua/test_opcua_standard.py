@@ -63,4 +63,6 @@ def test_a_structure_of_the_standard_gives_its_fields(value, readings):
 )
 def test_a_status_keeps_its_meaning_beside_the_bits_of_a_limit(name, is_valid):
     status = ua.StatusCode(getattr(ua.StatusCodes, name) | 0x0600)
-    assert status_of(ua.DataValue(ua.Variant(1.0), status)) == ("" if is_valid else name)
+    assert status_of(ua.DataValue(ua.Variant.from_python(1.0), status)) == (
+        "" if is_valid else name
+    )
