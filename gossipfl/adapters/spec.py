@@ -54,7 +54,7 @@ class AppSpec:
 
     def manifest(
         self, name: str, seed: int, cluster: ClusterSpec, given: Set[str]
-    ) -> ForeignManifest | None:
+    ) -> "ForeignManifest | None":
         """The agreement for the app, or None if no app is named.
 
         given: names of the options that were given to describe a model, its data or its cluster.

@@ -106,7 +106,7 @@ def _has_prior(manifest: Manifest) -> bool:
     return is_table and is_plain and manifest.pools_statistics
 
 
-def twin_outputs(twin: Twin, shared: UsableModel, readings: Float32Array) -> Float32Array:
+def twin_outputs(twin: Twin, shared: "UsableModel", readings: Float32Array) -> Float32Array:
     """As `shared.outputs`, but by the twin of a device with that model's scale."""
     manifest = shared.manifest
     spec = manifest.model()

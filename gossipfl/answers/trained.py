@@ -128,7 +128,7 @@ class UsableModel(ABC):
         return found
 
     @cached_property
-    def lines(self) -> Lines | None:
+    def lines(self) -> "Lines | None":
         """The straight lines that go on beyond the known readings, if there are any."""
         experience = self.experience
         if experience is None or experience.slopes is None or experience.extent is None:
@@ -555,7 +555,7 @@ class IntegerModel(UsableModel):
     MARK = b"gossipfl int8 1\n"
 
     manifest: Manifest
-    network: Int8Model
+    network: "Int8Model"
     scale: Scale | None
     known: KnownFormat = NOTHING_KNOWN
     state: TaskState | None = None

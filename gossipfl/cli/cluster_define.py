@@ -143,7 +143,7 @@ def define(
     operator = Operator(find_cluster(cluster))
     given = _read_corrections({key: flags.pop(key) for key in CORRECTIONS})
 
-    def revised(tasks: Sequence[Task]) -> Sequence[Task]:
+    def revised(tasks: "Sequence[Task]") -> "Sequence[Task]":
         options = given | {"states": with_present_classes(given["states"], tasks)}
         return task_list.revised(
             tasks, given=options, add=add, drop=drop, has_file=like is not None
@@ -256,7 +256,7 @@ def check_group_size(operator: Operator) -> None:
 
 
 def _first_releases(
-    operator: Operator, plan: Plan, absent: Sequence[str], *, is_unchecked: bool
+    operator: Operator, plan: "Plan", absent: Sequence[str], *, is_unchecked: bool
 ) -> set[int]:
     """The subjects that come with the protections which the plan switches on. Prints their terms.
 
@@ -298,7 +298,7 @@ def _first_releases(
     return subjects
 
 
-def _plan_first_groups(operator: Operator) -> GroupPlan | None:
+def _plan_first_groups(operator: Operator) -> "GroupPlan | None":
     """Prints the groups with which secure aggregation begins. None if earlier ones hold."""
     from gossipfl.operator.releases import grouping
 
@@ -334,7 +334,7 @@ def _form_groups(operator: Operator, *, yes: bool) -> None:
     grouping.release_groups(operator, plan)
 
 
-def _read_example(path: Path, targets: list[str]) -> dict[str, Outline]:
+def _read_example(path: Path, targets: list[str]) -> "dict[str, Outline]":
     """The outline of a table. Recordings, pictures and arrays have none."""
     from gossipfl.data.readers.endings import is_npz
     from gossipfl.data.recordings.folder import has_pictures, has_recordings
@@ -348,9 +348,9 @@ def _read_example(path: Path, targets: list[str]) -> dict[str, Outline]:
 
 def _confirm(
     operator: Operator,
-    former: Sequence[Task],
-    asked: Sequence[Task],
-    plan: Plan,
+    former: "Sequence[Task]",
+    asked: "Sequence[Task]",
+    plan: "Plan",
     *,
     has_answers: bool,
     yes: bool,
@@ -402,7 +402,7 @@ def _confirm(
     return True
 
 
-def _reads_anew(new: Manifest, former: Sequence[Task]) -> bool:
+def _reads_anew(new: Manifest, former: "Sequence[Task]") -> bool:
     """Groups correct the scale of the inputs later, whereas a private model keeps it."""
     from gossipfl.operator.definitions.changes import is_alike
     from gossipfl.operator.definitions.task_list import schemas_of

@@ -103,7 +103,7 @@ def command(
         check_text_ending(output, others=", or record a fast signal as .wav with --every 0")
     latest = {}
 
-    def tell(notice: Notice) -> None:
+    def tell(notice: "Notice") -> None:
         latest[notice.place] = str(notice)
         click.echo(str(notice), err=True)
 
@@ -134,7 +134,7 @@ def command(
 
 def _record(
     config: NodeConfig, output: Path | None, seconds: float | None, **options: Any
-) -> list[Capture]:
+) -> "list[Capture]":
     from gossipfl.sources.live.capture import record_to_files
     from gossipfl.sources.live.listener import selecting
 
@@ -161,7 +161,7 @@ def _record(
 
 def _record_to_stream(
     addresses: Addresses, stream: TextIO, seconds: float | None, options: dict[str, Any]
-) -> Capture | None:
+) -> "Capture | None":
     """None if the reader of the stream has ended."""
     import trio
 

@@ -105,7 +105,7 @@ def _is_port(name: str) -> bool:
     return name not in (os.devnull, "/dev/stdin") and Path(name).is_char_device()
 
 
-def _screened(examples: Examples, schema: Schema, given: FileFormat) -> Examples:
+def _screened(examples: "Examples", schema: "Schema", given: "FileFormat") -> "Examples":
     """With a note for each finding."""
     from gossipfl.tasks.sound_rows import describe, screen_file
 

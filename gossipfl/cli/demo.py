@@ -90,7 +90,7 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
             _print(_run(name, keep or Path(temporary), seed, page), as_json=as_json)
 
 
-def _print(report: Report | Thermostats, *, as_json: bool) -> None:
+def _print(report: "Report | Thermostats", *, as_json: bool) -> None:
     if as_json:
         print_json(report)
     else:
@@ -113,7 +113,7 @@ def _show_machines(name: str, directory: Path, seed: int, *, as_json: bool) -> N
     show_machines(name, directory, seed, as_json=as_json)
 
 
-def _run(name: str, directory: Path, seed: int, page: SwarmPage | None) -> Report | Thermostats:
+def _run(name: str, directory: Path, seed: int, page: "SwarmPage | None") -> "Report | Thermostats":
     if name == "thermostats":
         from gossipfl.lab.swarm.thermostats import run_thermostats
 

@@ -112,7 +112,7 @@ def create_cluster(
     click.echo(f"      gossipfl device library arduino gossipfl.zip{flag}")
 
 
-def _find_model(chosen: ModelChoice, cluster: str | None) -> UsableModel:
+def _find_model(chosen: ModelChoice, cluster: str | None) -> "UsableModel":
     """The chosen model, or else the first model of a cluster that has no scales to learn."""
     if cluster is None:
         return chosen.find(shared=chosen.model is None and not chosen.best)
@@ -132,7 +132,7 @@ def _find_model(chosen: ModelChoice, cluster: str | None) -> UsableModel:
     return TrainedModel(manifest, manifest.initial_model(), None)
 
 
-def _find_facts(chosen: ModelChoice, cluster: str | None, any_size: bool) -> DeviceFacts:
+def _find_facts(chosen: ModelChoice, cluster: str | None, any_size: bool) -> "DeviceFacts":
     """Raises ConfigError, before any file is written, if chips cannot train the model."""
     from gossipfl.microcontrollers.header import facts_of
     from gossipfl.microcontrollers.room import check_memory, memory_warning

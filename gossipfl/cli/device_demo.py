@@ -128,7 +128,7 @@ def demo(
         click.echo(f"\n{_conclude(report)}")
 
 
-def _conclude(report: Report) -> str:
+def _conclude(report: "Report") -> str:
     from statistics import fmean
 
     from gossipfl.cli.output.demo_reports import describe_change
@@ -172,13 +172,13 @@ def _conclude_forecast(share: float) -> str:
     return f'In the end, the chips {verdict} than "same as now", with {share:.0%} of its error.'
 
 
-def _summary(devices: Sequence[DeviceView]) -> str:
+def _summary(devices: "Sequence[DeviceView]") -> str:
     return "; ".join(
         f"{each.name} {_scores(each)[-1]} after {each.exchanges} exchanges" for each in devices
     )
 
 
-def _table(devices: Sequence[DeviceView], alone: Sequence[float] = ()) -> Table:
+def _table(devices: "Sequence[DeviceView]", alone: Sequence[float] = ()) -> "Table":
     from rich.box import SIMPLE_HEAD
     from rich.table import Column, Table
 
@@ -197,7 +197,7 @@ def _table(devices: Sequence[DeviceView], alone: Sequence[float] = ()) -> Table:
     return table
 
 
-def _scores(device: DeviceView, *between: float) -> list[str]:
+def _scores(device: "DeviceView", *between: float) -> list[str]:
     """The device's first and present accuracy or error, and others between them."""
     if device.error is None:
         return [*map(_percent, (device.before, *between, device.accuracy))]

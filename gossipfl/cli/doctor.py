@@ -50,7 +50,7 @@ def command(config: Path | None, as_json: bool, seconds: float, **flags: Any) ->
         sys.exit(1)
 
 
-def _print(findings: list[Finding]) -> None:
+def _print(findings: "list[Finding]") -> None:
     for finding in findings:
         mark = click.style(f"{finding.verdict:<8}", fg=_COLOURS[finding.verdict])
         remedy = f": {finding.remedy}" if finding.remedy else ""

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 )
 def command(
     output: Path,
-    form: Form | Literal["safetensors"] | None,
+    form: "Form | Literal['safetensors'] | None",
     chosen: ModelForm,
     name: str | None,
     own: bool,

@@ -54,7 +54,7 @@ def command(
 
     names = tuple(classes.split(",")) if classes else ()
 
-    def describe(found: Found) -> Schema:
+    def describe(found: "Found") -> Schema:
         if like is None:
             if found.answer == "unknown" and spec.predict is not None:
                 is_value = spec.predict == "value"

@@ -190,7 +190,7 @@ def command(
 
 
 def _predict(
-    model: UsableModel, file: Path, given: FileFormat, output: Output, chosen: ModelForm
+    model: "UsableModel", file: Path, given: FileFormat, output: "Output", chosen: ModelForm
 ) -> None:
     from gossipfl.cli.support.piped import (
         answer_requests,

@@ -166,7 +166,7 @@ def _print(status: NodeStatus, advice: dict[str, str] | None = None) -> None:
         console.print(_list_neighbours(status))
 
 
-def _list_neighbours(status: NodeStatus) -> Table:
+def _list_neighbours(status: NodeStatus) -> "Table":
     from gossipfl.cli.output.terminal import UncutTable
 
     rows = status.neighbours

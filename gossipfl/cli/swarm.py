@@ -273,7 +273,7 @@ def command(
         raise click.ClickException("; ".join(map(": ".join, study.failed.items())))
 
 
-def _check_options(options: SwarmOptions, cluster: ClusterSpec, own: OwnClasses) -> None:
+def _check_options(options: SwarmOptions, cluster: ClusterSpec, own: "OwnClasses") -> None:
     """Raises ConfigError for options that do not combine."""
     from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 
@@ -288,7 +288,7 @@ def _check_options(options: SwarmOptions, cluster: ClusterSpec, own: OwnClasses)
     CoordinatorSettings(rule=seed_rule).check_trust(cluster.trust)
 
 
-def _write(result: Result, work: Work, study: Study | None, options: SwarmOptions) -> None:
+def _write(result: "Result", work: "Work", study: "Study | None", options: SwarmOptions) -> None:
     """Write the requested files and print the result.  study: the baselines."""
     from gossipfl.lab.studies import plot, tables
     from gossipfl.lab.studies.origin import describe_origin

@@ -43,7 +43,7 @@ ABSENT: Final = {
 @takes(spec=TrainSpec)
 @parsing_once()
 def command(
-    file: Path | Arrays | None, data: Path | Arrays | None, as_json: bool, spec: TrainSpec
+    file: "Path | Arrays | None", data: "Path | Arrays | None", as_json: bool, spec: TrainSpec
 ) -> None:
     """Train one model on all rows of FILE, without a cluster.
 
@@ -78,7 +78,7 @@ def command(
     hints = list[str]()
     doubts = list[str]()
 
-    def show(proposal: Proposal | RecordingsProposal | PicturesProposal) -> None:
+    def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
         hints.extend(proposal.hints)
         doubts.extend(getattr(proposal, "doubts", ()))
         dropped = dropped_columns(getattr(proposal, "findings", ()), proposal.schema)

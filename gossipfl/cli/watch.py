@@ -120,7 +120,7 @@ def load_service(path: Path | None, flags: dict[str, Any]) -> NodeConfig:
 
 def _load(
     path: Path | None, flags: dict[str, Any], *, joins: bool
-) -> tuple[NodeConfig, Operator | None]:
+) -> "tuple[NodeConfig, Operator | None]":
     """The settings, and the cluster if its signing key is here. Raises ConfigError."""
     given = {key: value for key, value in flags.items() if value not in (None, ())}
     # The default state directory depends on the cluster, which the file can name.
@@ -131,13 +131,13 @@ def _load(
     return evolve(settings, state=state), operator
 
 
-def _make_server(settings: NodeConfig) -> PageServer:
+def _make_server(settings: NodeConfig) -> "PageServer":
     from gossipfl.monitoring.page.server import PageServer
 
     return PageServer(settings.page or PAGE, settings.page_password_file)
 
 
-def _find_operator(cluster: str | None) -> Operator | None:
+def _find_operator(cluster: str | None) -> "Operator | None":
     """The cluster whose signing key is here. None if there is none, and none is named."""
     from gossipfl.operator.directory import Operator
     from gossipfl.operator.places import find_cluster, is_abandoned, known_clusters
@@ -149,10 +149,10 @@ def _find_operator(cluster: str | None) -> Operator | None:
 
 def _watch(
     settings: NodeConfig,
-    operator: Operator | None,
+    operator: "Operator | None",
     join: Path | None,
-    server: PageServer | None,
-) -> FleetView | None:
+    server: "PageServer | None",
+) -> "FleetView | None":
     """Run a viewer with its page. Without a page, returns what the viewer shows."""
     import trio
 
@@ -172,7 +172,7 @@ def _watch(
     device.custody = inviter
     found: FleetView | None = None
 
-    async def use(viewer: Viewer, steering: Steering | None) -> None:
+    async def use(viewer: "Viewer", steering: "Steering | None") -> None:
         nonlocal found
         if server is None:
             await viewer.try_all()

@@ -334,7 +334,9 @@ class Agreement(ABC):
     def _first_anchor(self) -> Initial:
         return self.initial if self.has_long_vector else self.initial()
 
-    def make_robust_mixing(self, seed: int, learner: Learner | None = None) -> RobustMixing | None:
+    def make_robust_mixing(
+        self, seed: int, learner: Learner | None = None
+    ) -> "RobustMixing | None":
         """A node's protection against hostile neighbours, or None in closed clusters.
 
         seed: a private random seed, so that neighbours cannot know what the node does not observe.

@@ -49,7 +49,7 @@ class Reader:
             raise _first_mistake(error) from error
 
     @cached_property
-    def converter(self) -> Converter:
+    def converter(self) -> "Converter":
         from cattrs import Converter  # many commands read nothing
 
         converter = Converter()
@@ -63,7 +63,7 @@ class Reader:
                 converter.register_structure_hook_func(partial(eq, kind), hook)
         return converter
 
-    def _record_hook(self, converter: Converter, kind: Any) -> Callable[[Any, Any], Any]:
+    def _record_hook(self, converter: "Converter", kind: Any) -> Callable[[Any, Any], Any]:
         structure = converter.gen_structure_attrs_fromdict(kind)
 
         def read_record(value: object, _: object) -> object:

@@ -58,7 +58,7 @@ class _JsonReader(Reader):
     """Also reads inline records and unions, and converts no value to another type."""
 
     @cached_property
-    def converter(self) -> Converter:
+    def converter(self) -> "Converter":
         converter = super().converter
         for kind in _SCALARS:
             converter.register_structure_hook(kind, _read_scalar)

@@ -164,7 +164,7 @@ class Registry[T]:
         package, entry = self._entry(name)
         return f"{package}/{entry.name}"
 
-    def _entry(self, name: str) -> tuple[str, EntryPoint]:
+    def _entry(self, name: str) -> "tuple[str, EntryPoint]":
         """The package that offers a name, and its entry point."""
         parts = _NAME.fullmatch(name)
         if parts is None or parts[2] in self.built_in:
@@ -194,7 +194,7 @@ class Registry[T]:
 
 
 @cache
-def _installed(group: str) -> dict[str, dict[str, EntryPoint]]:
+def _installed(group: str) -> "dict[str, dict[str, EntryPoint]]":
     """The entry points of a group, by their name and their package's normalised name (PEP 503)."""
     from importlib.metadata import entry_points  # slow, and a node without plug-ins needs none
 
@@ -204,7 +204,7 @@ def _installed(group: str) -> dict[str, dict[str, EntryPoint]]:
     return found
 
 
-def _package(entry: EntryPoint) -> str:
+def _package(entry: "EntryPoint") -> str:
     return re.sub(r"[-_.]+", "-", entry.dist.name if entry.dist else "").lower()
 
 

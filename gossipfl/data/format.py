@@ -136,7 +136,7 @@ class FileFormat(FormatFields):
         """The columns that are not read, whether or not the files have them."""
         return tuple(name for name, own in self.columns if not own)
 
-    def own_names(self, schema: Schema) -> dict[str, str]:
+    def own_names(self, schema: "Schema") -> dict[str, str]:
         """The cluster's name of a column -> its name in this device's files.
 
         Case, blanks and units do not matter in the settings.
@@ -144,18 +144,18 @@ class FileFormat(FormatFields):
         known = Names((*schema.row_columns, *schema.target))
         return {known.find(name) or name: own for name, own in self.columns}
 
-    def left_out_features(self, schema: Schema) -> tuple[str, ...]:
+    def left_out_features(self, schema: "Schema") -> tuple[str, ...]:
         """Names of the features from the cluster's columns that this device does not read."""
         own = self.own_names(schema)
         rules = schema.named_rules.items()
         return tuple(x for name, rule in rules if own.get(name) == "" for x in rule.names(name))
 
-    def own(self, names: Iterable[str], schema: Schema) -> list[str]:
+    def own(self, names: Iterable[str], schema: "Schema") -> list[str]:
         """The names in this device's files of columns of the cluster."""
         own = self.own_names(schema)
         return [own.get(name, name) for name in names]
 
-    def written_names(self, schema: Schema) -> dict[str, str]:
+    def written_names(self, schema: "Schema") -> dict[str, str]:
         """Like `own_names`, for all columns, with the spelling and the unit of earlier files."""
         renamed = self.own_names(schema)
         names = {name: renamed.get(name) or name for name in (*schema.row_columns, *schema.target)}
@@ -221,13 +221,13 @@ class FileFormat(FormatFields):
         """The same settings for files after those that have shown this."""
         return attrs.evolve(self, known=self.known.then(known))
 
-    def with_texts(self, texts: Iterable[str], rules: Iterable[ColumnRule]) -> FileFormat:
+    def with_texts(self, texts: Iterable[str], rules: Iterable["ColumnRule"]) -> FileFormat:
         """The same settings, which also know those texts that the rules have as opaque names."""
         hidden = hidden_among((*self.known.texts, *texts), (rule.values for rule in rules))
         is_known = {*hidden} <= {*self.known.texts}
         return self if is_known else self.after(KnownFormat(texts=hidden))
 
-    def known_for(self, schema: Schema) -> KnownFormat:
+    def known_for(self, schema: "Schema") -> KnownFormat:
         """What is known, as far as it matters to read the columns of this schema."""
         own = self.own_names(schema)
         units = dict(zip(schema.row_columns, (rule.unit for rule in schema.recipe), strict=False))
@@ -250,7 +250,7 @@ class FileFormat(FormatFields):
             ),
         )
 
-    def _input_codes(self, schema: Schema) -> tuple[tuple[str, float], ...]:
+    def _input_codes(self, schema: "Schema") -> tuple[tuple[str, float], ...]:
         """See `KnownFormat`. A setting names all codes of its column."""
         columns = schema.row_columns
         inputs = dict(zip(self.own(columns, schema), columns, strict=True))
@@ -263,7 +263,7 @@ class FileFormat(FormatFields):
         pairs = ((inputs[own], code) for own, codes in found.items() for code in codes)
         return tuple(dict.fromkeys(pair for pair in pairs if math.isfinite(pair[1])))[:NAMES_MAX]
 
-    def _lesson_codes(self, schema: Schema) -> tuple[tuple[str, float], ...]:
+    def _lesson_codes(self, schema: "Schema") -> tuple[tuple[str, float], ...]:
         """See `KnownFormat`. A setting names all codes of its column."""
         pairs = self.known.lesson_codes
         names = {name for name, _ in pairs}

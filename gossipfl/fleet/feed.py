@@ -70,7 +70,7 @@ class ReportFeed:
         self._sent: DeviceReport | None = None
         self._urgent = TokenBucket(URGENT_REPORTS_MAX, URGENT_PERIOD_S, now_s)
 
-    def is_due(self, report: DeviceReport, now_s: float, *, is_wanted: bool = False) -> bool:
+    def is_due(self, report: "DeviceReport", now_s: float, *, is_wanted: bool = False) -> bool:
         """Whether to send it now.  is_wanted: the viewer has just changed a label."""
         sent = self._sent
         passed_s = now_s - self._sent_s

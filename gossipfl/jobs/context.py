@@ -45,18 +45,18 @@ _UNLISTABLE: Final = re.compile(r"[,`\x00-\x1f]")
 class Columns(Protocol):
     """The columns of all machines of a device, under the cluster's names."""
 
-    async def outline(self, run_blocking: RunBlocking, *, anew: bool = False) -> Outline: ...
+    async def outline(self, run_blocking: RunBlocking, *, anew: bool = False) -> "Outline": ...
 
-    def read_table(self, machine: str) -> Table | None:
+    def read_table(self, machine: str) -> "Table | None":
         """The rows that are outlined, or None if they cannot be read. It blocks."""
 
-    def read_lessons(self, machine: str) -> tuple[Table, Outline] | None:
+    def read_lessons(self, machine: str) -> "tuple[Table, Outline] | None":
         """Those beside its rows. It blocks."""
 
     def marks(self) -> Mapping[str, tuple[str, float]]:
         """See `RangeSeat.state`. They are as old as the last outline."""
 
-    def read_series(self) -> Mapping[str, Sequence[Series]]:
+    def read_series(self) -> Mapping[str, Sequence["Series"]]:
         """The readings of the columns in `marks`. It blocks."""
 
 
@@ -66,7 +66,7 @@ class OwnTable(NamedTuple):
     labels: the pairs of its `--labels`.  has_values: whether the target's numbers are no classes.
     """
 
-    table: Table
+    table: "Table"
     labels: tuple[tuple[str, str], ...]
     are_lessons: bool
     has_values: bool = False
@@ -115,7 +115,7 @@ class JobContext(Context):
         job: Job
     definitions: Definitions | None = None
     joining: JoinWait | None = None
-    weights: WeightsFile | None = None
+    weights: "WeightsFile | None" = None
     offer: Callable[[Collection[str]], Awaitable[bytes]] | None = None
     open_columns: Callable[[], Columns | None] = lambda: None
     own_data: OwnData | None = None
@@ -281,6 +281,6 @@ class JobContext(Context):
         is_allowed = self.agreement.protection.is_plain("predictions")
         return is_offered and is_allowed and not self.config.hide_predictions
 
-    def shows_predictions_to(self, reader: Certificate) -> bool:
+    def shows_predictions_to(self, reader: "Certificate") -> bool:
         """Whether this member gets predictions and alarms. The signed role decides."""
         return reader.is_viewer and self.shares_predictions

@@ -65,7 +65,7 @@ def _report_without_model(context: JobContext) -> Iterator[DroppedStatus]:
                     yield _describe(store, targets, machine)
 
 
-def _describe(store: ResultStore, targets: Sequence[str], machine: str) -> DroppedStatus:
+def _describe(store: "ResultStore", targets: Sequence[str], machine: str) -> DroppedStatus:
     dropped = store.dropped
     return DroppedStatus(
         target=join_names(targets),

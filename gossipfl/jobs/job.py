@@ -40,8 +40,8 @@ class Job:
     sources: Mapping[str, Source] = field(factory=dict)
     rows: Mapping[str, TrainingRows] = field(factory=dict)
     learner: Learner | None = None
-    coordinator: Coordinator | None = None
-    recorders: Mapping[str, Recorder] = field(factory=dict)
+    coordinator: "Coordinator | None" = None
+    recorders: Mapping[str, "Recorder"] = field(factory=dict)
     machines: tuple[str, ...] = field()
     task: LiveTask = field()
 
@@ -64,7 +64,7 @@ class Job:
         return next(iter(self.sources.values()), None)
 
     @property
-    def recorder(self) -> Recorder | None:
+    def recorder(self) -> "Recorder | None":
         """That of the first machine."""
         return next(iter(self.recorders.values()), None)
 

@@ -53,7 +53,7 @@ def open_job(
     agreement: Agreement,
     own_key: bytes,
     observer: Observer,
-    recorders: Mapping[str, Recorder] = NO_RECORDERS,
+    recorders: Mapping[str, "Recorder"] = NO_RECORDERS,
     folder: Path | None = None,
     *,
     may_fail: bool = False,
@@ -117,7 +117,7 @@ def open_job(
 
 
 def open_without_model(
-    config: NodeConfig, draft: Agreement, recorders: Mapping[str, Recorder]
+    config: NodeConfig, draft: Agreement, recorders: Mapping[str, "Recorder"]
 ) -> Job:
     """The job of a node that only records."""
     return Job(draft, learner=NoLearner(), recorders=recorders, machines=(*config.machines,))
@@ -137,7 +137,7 @@ def open_unread(
     agreement: Agreement,
     own_key: bytes,
     observer: Observer,
-    recorders: Mapping[str, Recorder],
+    recorders: Mapping[str, "Recorder"],
 ) -> Job:
     """Like `open_job`, but without rows, since a long recording takes long to read."""
     if not isinstance(agreement, Manifest):
@@ -212,7 +212,7 @@ def _open_app(
     return learner
 
 
-def app_context(config: NodeConfig, own_key: bytes) -> NodeContext:
+def app_context(config: NodeConfig, own_key: bytes) -> "NodeContext":
     from gossipfl.adapters.context import NodeContext, parse_settings
 
     return NodeContext(

@@ -139,7 +139,7 @@ class RunningJob:
             labels_of=lambda key: late.labels if (late := self._late_results.get(key)) else (),
         )
 
-    def _open_batches(self, peers: Peers) -> Batches | None:
+    def _open_batches(self, peers: Peers) -> "Batches | None":
         if self.training.private is None or not self.context.agreement.has_batches:
             return None
         from gossipfl.jobs.private.batches import RowBatches
@@ -150,13 +150,13 @@ class RunningJob:
         kind = DayBatches if self.context.agreement.protection.privacy.has_days else RowBatches
         return kind(self.context, peers, model=self.model, summaries=summaries)
 
-    def late_results_of(self, machine: str) -> LateResults | None:
+    def late_results_of(self, machine: str) -> "LateResults | None":
         """None if the job has no machine with this name, or its model takes no results."""
         if machine not in self.machines:
             return None
         return self._open_late_results(self.context.of_machine(machine).machine)
 
-    def _open_late_results(self, key: str) -> LateResults | None:
+    def _open_late_results(self, key: str) -> "LateResults | None":
         inputs = rows_of(self.training)
         if inputs is None or inputs.machines[key].results_path is None:
             return None
@@ -185,7 +185,7 @@ class RunningJob:
         return b"" if self.context.offer is None else await self.context.offer(targets)
 
     @cached_property
-    def _summed_offers(self) -> SummedOffers | None:
+    def _summed_offers(self) -> "SummedOffers | None":
         forms = self.context.agreement.protection.rules("outlines")
         groups = self.releases.groups
         if "summed" not in forms or groups is None:

@@ -44,7 +44,7 @@ def _as_given(given: Any) -> Any:
     return given
 
 
-def _data(given: Any) -> Path | Arrays:
+def _data(given: Any) -> "Path | Arrays":
     from gossipfl.data.datasets.named import find_file
 
     return find_file(given) if isinstance(given, str) else given
@@ -65,7 +65,7 @@ def share_or_file(given: Any) -> float | Path:
 class PartitionSpec:
     """A data file, and its division among nodes."""
 
-    data: Path | Arrays | None = setting(
+    data: "Path | Arrays | None" = setting(
         None,
         "File whose rows are divided among the nodes, such as a .csv or .xlsx.  watch: exercises "
         "of ten people with a smartwatch, which gossipfl contains. Also a folder with MNIST, CIFAR "
@@ -82,7 +82,7 @@ class PartitionSpec:
     group: str | None = setting(
         None, "Column with the group of each row, for by-group and CSV files."
     )
-    test: Path | Arrays | None = setting(
+    test: "Path | Arrays | None" = setting(
         None,
         "File with test rows. Default: a fifth of --data, which no node trains on; in simulations, "
         "the share --held-back.",
@@ -92,7 +92,7 @@ class PartitionSpec:
     given: frozenset[str] = frozenset()
 
     @property
-    def source(self) -> Path | Arrays:
+    def source(self) -> "Path | Arrays":
         """`data`. Raises ConfigError without it."""
         if self.data is None:
             raise OptionError(
@@ -100,7 +100,7 @@ class PartitionSpec:
             )
         return self.data
 
-    def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> Manifest:
+    def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> "Manifest":
         """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError."""
         from gossipfl.exports.model_files import read_model_file
         from gossipfl.tasks.manifests import continued_manifest, make_manifest
@@ -126,7 +126,7 @@ class SimulationSpec(Scenario):
         "the nodes are evaluated on their training rows.",
         SHARE,
     )
-    baseline: str | MakeAlgorithm | None = setting(
+    baseline: "str | MakeAlgorithm | None" = setting(
         None,
         "Algorithm to simulate: gossip (that of gossipfl, the default), fedavg, alone (no "
         "exchanges), central (all rows on one node), dpsgd, "
@@ -144,7 +144,7 @@ class SimulationSpec(Scenario):
         metavar="NAME",
         parse=_as_given,
     )
-    rule: AnyRule | None = setting(
+    rule: "AnyRule | None" = setting(
         None,
         "Aggregation rule: mean, median, trimmed:SHARE, krum:ATTACKERS, multi-krum:ATTACKERS:KEPT, "
         "a plug-in's name or FILE.py:Class. In synchronous rounds, nodes send whole models to all "
@@ -153,14 +153,14 @@ class SimulationSpec(Scenario):
         metavar="NAME",
         parse=_as_given,
     )
-    attack: str | Attack | None = setting(
+    attack: "str | Attack | None" = setting(
         None,
         "Behaviour of the attackers: random, signflip, alie, ipm, dissensus, slowdrift, minmax "
         "(each optionally with :STRENGTH) or labelflip.",
         metavar="NAME",
         parse=_as_given,
     )
-    topology: str | Topology = setting("random:4", TOPOLOGY, parse=_as_given)
+    topology: "str | Topology" = setting("random:4", TOPOLOGY, parse=_as_given)
     rounds: int | None = setting(
         None,
         "Number of rounds of a node with mean speed. A round is local training and one exchange.  "

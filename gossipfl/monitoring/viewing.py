@@ -62,7 +62,7 @@ class Viewing:
         context: JobContext,
         peers: Peers,
         read: ReadVitals,
-        open_viewed: Callable[[], Viewed],
+        open_viewed: Callable[[], "Viewed"],
         offer: Callable[[OfferRequest], Awaitable[bytes]],
     ) -> None:
         """read: the present vitals of this node, as a member may see them."""

@@ -97,11 +97,11 @@ class Agent:
         )
 
     @property
-    def teaching(self) -> Teaching:
+    def teaching(self) -> "Teaching":
         return self.parts.teaching.get()
 
     @property
-    def vitals_report(self) -> VitalsReport:
+    def vitals_report(self) -> "VitalsReport":
         return self.parts.vitals.get()
 
     async def run(self, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED) -> None:
@@ -203,14 +203,14 @@ class Agent:
         except ConfigError as error:
             return {"error": str(error)}
 
-    async def status(self) -> NodeStatus:
+    async def status(self) -> "NodeStatus":
         """The status, with predictions for rows that have just arrived."""
         with trio.move_on_after(PREDICTIONS_S):
             for machine in self.machines.values():
                 await machine.newest()
         return self.report_status()
 
-    def report_status(self) -> NodeStatus:
+    def report_status(self) -> "NodeStatus":
         """The same at once, with the predictions that were made last."""
         report = self.parts.status.get()
         return report()
@@ -261,7 +261,7 @@ class Agent:
         await self.releases.publish(*decode_file(file))
 
 
-def _open_app_services(context: JobContext, peers: Peers) -> list[AppService]:
+def _open_app_services(context: JobContext, peers: Peers) -> "list[AppService]":
     if context.weights is None and not isinstance(context.agreement, ForeignManifest):
         return []
     from gossipfl.jobs.apps.services import open_services
@@ -269,7 +269,7 @@ def _open_app_services(context: JobContext, peers: Peers) -> list[AppService]:
     return open_services(context, peers.mesh)
 
 
-def _open_requests(context: JobContext, jobs: list[RunningJob]) -> Requests | None:
+def _open_requests(context: JobContext, jobs: list[RunningJob]) -> "Requests | None":
     if context.definitions is None or not context.definitions.grows:
         return None
     from gossipfl.node.additions.requests import Requests  # other clusters do without it

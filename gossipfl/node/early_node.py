@@ -82,7 +82,7 @@ class Starting:
         """See `Agent.call`."""
         return Refusal("", "the node is still reading its recording: ask again soon", 503).reply()
 
-    def _status(self) -> NodeStatus:
+    def _status(self) -> "NodeStatus":
         from gossipfl.node.status_report import report_start  # its records take time to load
 
         return report_start(self.context, self.peers, self.machines, self._started_s)

@@ -83,7 +83,7 @@ class Listeners:
             self._nursery = None
 
     @asynccontextmanager
-    async def showing(self, agent: Agent) -> AsyncIterator[None]:
+    async def showing(self, agent: "Agent") -> AsyncIterator[None]:
         """Page and MQTT belong to this agent during the block."""
         assert self._nursery is not None
         outlets = [each for each in (self._page, self._home_assistant) if each is not None]
@@ -99,7 +99,7 @@ class Listeners:
 
     @asynccontextmanager
     async def showing_start(
-        self, node: ShownNode, answers: Mapping[str, Query]
+        self, node: "ShownNode", answers: Mapping[str, Query]
     ) -> AsyncIterator[None]:
         """During the block, page and status socket serve a node that still reads its recording."""
         assert self._nursery is not None
@@ -141,7 +141,7 @@ class Listeners:
         if self._page is not None:
             await self._page.pause(patience_s)
 
-    def present_calls(self) -> Calls | None:
+    def present_calls(self) -> "Calls | None":
         """Those that would serve a call now, if there has been one. Any thread can ask."""
         # The gate comes first, because it is closed whenever one agent replaces another.
         agent = self._agent if self._call_gate.is_open else None
@@ -200,7 +200,7 @@ def _first_reply(reply: object) -> Mapping[str, object]:
     return reply if isinstance(reply, dict) else {}
 
 
-def open_page(config: NodeConfig) -> OwnPage | None:
+def open_page(config: NodeConfig) -> "OwnPage | None":
     """The page of this node, if it has one. Raises ConfigError if it needs a password."""
     if config.page is None:
         return None
@@ -209,7 +209,7 @@ def open_page(config: NodeConfig) -> OwnPage | None:
     return OwnPage(config)
 
 
-def open_home_assistant(config: NodeConfig) -> HomeAssistant | None:
+def open_home_assistant(config: NodeConfig) -> "HomeAssistant | None":
     """The connection to Home Assistant, if there is one. Raises ConfigError or StateError."""
     if config.mqtt is None:
         return None

@@ -81,7 +81,7 @@ class Offering:
     def __init__(
         self,
         config: NodeConfig,
-        recorders: Mapping[str, Recorder],
+        recorders: Mapping[str, "Recorder"],
         *,
         targets: Callable[[], Collection[str]] = tuple,
         schemas: Callable[[], Collection[Schema]] = tuple,
@@ -250,7 +250,7 @@ class _Machine:
         self,
         name: str,
         config: NodeConfig,
-        recorder: Recorder | None,
+        recorder: "Recorder | None",
         schemas: Callable[[], Collection[Schema]],
         taught: Callable[[], Collection[Sequence[str]]],
     ) -> None:
@@ -610,7 +610,7 @@ def _read_recording(folder: Path, words: tuple[str, ...], has_all_days: bool) ->
 
 def _with_logs(
     table: Table | None,
-    recorder: Recorder,
+    recorder: "Recorder",
     given: FileFormat,
     read_file: Callable[[Path, FileFormat], Table],
     has_all_days: bool,

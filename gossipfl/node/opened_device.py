@@ -104,9 +104,9 @@ class OpenedDevice:
     """
 
     job: Job
-    recorders: Mapping[str, Recorder] = NO_RECORDERS
+    recorders: Mapping[str, "Recorder"] = NO_RECORDERS
     is_pending = False
-    weights: WeightsFile | None = None
+    weights: "WeightsFile | None" = None
 
     def __init__(
         self,
@@ -221,7 +221,7 @@ class OpenedDevice:
         note_protections(self.home, definitions.starting, observer, former)
 
     @cached_property
-    def offering(self) -> Offering | None:
+    def offering(self) -> "Offering | None":
         """Describes the device's columns. None without readings."""
         if self.config.data is None:
             return None

@@ -32,7 +32,7 @@ class DeviceData:
     def __init__(
         self,
         config: NodeConfig,
-        recorders: Mapping[str, Recorder],
+        recorders: Mapping[str, "Recorder"],
         definitions: Definitions,
         seed: bytes,
     ) -> None:

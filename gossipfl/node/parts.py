@@ -97,17 +97,17 @@ class Parts:
         has_events = any(machine.can_accept for machine in self._machines.values())
         return is_stored or has_events or bool(self._context.protection.released)
 
-    def _load_teaching(self) -> Callable[[], Teaching]:
+    def _load_teaching(self) -> Callable[[], "Teaching"]:
         from gossipfl.monitoring.teaching.service import Teaching
 
         return partial(Teaching, self._context, self._machines, self._jobs)
 
-    def _load_calls(self) -> Callable[[], Calls]:
+    def _load_calls(self) -> Callable[[], "Calls"]:
         from gossipfl.jobs.calls.service import Calls
 
         return partial(Calls, self._jobs, lambda name: self._machines.find(name).name)
 
-    def _load_vitals(self) -> Callable[[], VitalsReport]:
+    def _load_vitals(self) -> Callable[[], "VitalsReport"]:
         from gossipfl.monitoring.vitals_report import VitalsReport
 
         first = self._jobs[0]
@@ -115,7 +115,7 @@ class Parts:
             VitalsReport, self._context, self._peers, first.model, first.releases, self._machines
         )
 
-    def _load_viewing(self) -> Callable[[], Viewing]:
+    def _load_viewing(self) -> Callable[[], "Viewing"]:
         from gossipfl.monitoring.viewed import Viewed
         from gossipfl.monitoring.viewing import Viewing
 
@@ -130,19 +130,19 @@ class Parts:
 
         return build
 
-    def _load_disclosing(self) -> Callable[[], Disclosing]:
+    def _load_disclosing(self) -> Callable[[], "Disclosing"]:
         from gossipfl.monitoring.disclosing import Disclosing  # imports teaching, too
 
         return lambda: Disclosing(self._context, self.teaching.get())
 
-    def _load_status(self) -> Callable[[], Callable[[], NodeStatus]]:
+    def _load_status(self) -> Callable[[], Callable[[], "NodeStatus"]]:
         from gossipfl.node.status_report import report_status
 
         report = partial(report_status, self._jobs, self._peers, self._machines, self._started_s)
         return lambda: report
 
 
-def _disclosure_queries(disclosing: Disclosing) -> dict[str, Query]:
+def _disclosure_queries(disclosing: "Disclosing") -> dict[str, Query]:
     async def disclose(name: str = "", key: str | None = None) -> Answer:
         try:
             return {"done": await disclosing.change(str(name), key)}

@@ -28,10 +28,10 @@ def load_settings(
     return load_beside(CoordinatorSettings, NODE_KEYS, {"state": str(STATE)}, path, flags)
 
 
-def coordinator_opener(settings: CoordinatorSettings) -> JobOpener:
+def coordinator_opener(settings: CoordinatorSettings) -> "JobOpener":
     """The opener that gives a seed its coordinator instead of data."""
 
-    def open_coordinator(config: NodeConfig, manifest: Agreement, _: bytes, __: object) -> Job:
+    def open_coordinator(config: NodeConfig, manifest: "Agreement", _: bytes, __: object) -> "Job":
         # The engine loads faster and smaller after `run_device` has prepared the process.
         import numpy as np
 

@@ -119,7 +119,7 @@ def with_answer(config: NodeConfig, answer: str) -> NodeConfig:
     return evolve(config, **pairs)
 
 
-def read_own_topology(text: str | None, name: str, seed: int) -> Topology | None:
+def read_own_topology(text: str | None, name: str, seed: int) -> "Topology | None":
     """The topology from the settings. Raises ConfigError if it lacks the node of this name."""
     if text is None:
         return None

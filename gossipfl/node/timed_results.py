@@ -107,7 +107,7 @@ class TimedResults:
         return with_results(timeline.table, names, results, owners)
 
 
-def _open(path: Path) -> ResultStore:
+def _open(path: Path) -> "ResultStore":
     from gossipfl.sources.lessons.results.store import open_timed_only  # most nodes have none
 
     return open_timed_only(path, writes=False)
@@ -122,7 +122,7 @@ def _read_results(path: Path, times: Float64Array) -> list[Result]:
 
 
 def read_times(
-    config: NodeConfig, recorder: Recorder | None, since_s: float, until_s: float
+    config: NodeConfig, recorder: "Recorder | None", since_s: float, until_s: float
 ) -> list[Float64Array]:
     """The ascending Unix times of each file of a machine that can have rows of this stretch.
 

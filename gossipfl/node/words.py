@@ -26,7 +26,7 @@ class WordTopic(Topic):
     is_from_key = False
     pause_s = 1.0  # limits what a member costs that signs one list after another
 
-    def __init__(self, context: Context, teaching: ServicePart[Teaching]) -> None:
+    def __init__(self, context: Context, teaching: "ServicePart[Teaching]") -> None:
         self._credentials = context.credentials
         self._teaching = teaching
         self._announced = WeakKeyDictionary[Neighbour, dict[Id, int]]()

@@ -56,11 +56,13 @@ class TrainSpec(ModelSpec):
     sensitivity: Sensitivity = part(Sensitivity)
 
     @property
-    def wanted_extractor(self) -> Wanted:
+    def wanted_extractor(self) -> "Wanted":
         """An ensemble needs the default's hidden layer."""
         return (self.front_end or "none") if (self.models or 1) > 1 else super().wanted_extractor
 
-    def begin(self, data: Path | Arrays, show: Show | None = None) -> tuple[Manifest, FileFormat]:
+    def begin(
+        self, data: "Path | Arrays", show: "Show | None" = None
+    ) -> "tuple[Manifest, FileFormat]":
         """The model's manifest, and the format of the files. Raises ConfigError and DataError."""
         from gossipfl.exports.model_files import read_model_file
         from gossipfl.tasks.manifests import DEFAULT_CLUSTER, continued_manifest, make_manifest
@@ -72,7 +74,7 @@ class TrainSpec(ModelSpec):
         manifest = continued_manifest("baseline", start, self, DEFAULT_CLUSTER, given)
         return manifest, self.format.after(start.known)
 
-    def plan(self, manifest: Manifest) -> Course:
+    def plan(self, manifest: "Manifest") -> "Course":
         """How the model of this manifest is trained. Raises ConfigError."""
         from gossipfl.answers.combined import can_combine
         from gossipfl.offline_training.run import Course
@@ -100,7 +102,7 @@ class TrainSpec(ModelSpec):
         )
 
 
-def _is_wide_regression(manifest: Manifest) -> bool:
+def _is_wide_regression(manifest: "Manifest") -> bool:
     """Whether values are predicted from a table that has too many inputs for pieces."""
     from gossipfl.tasks.manifests import PIECED
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 class Custody:
     """directory: the operator's directory of the device's cluster, or None."""
 
-    def __init__(self, device: Device) -> None:
+    def __init__(self, device: "Device") -> None:
         self._device = device
         self._appointed = trio.Event()
         self._invitations = InvitationHook(device, lambda: self.directory)

@@ -91,7 +91,7 @@ class Operator:
         self._cluster_key = self._secret("cluster.key")
 
     @classmethod
-    def create(cls, path: Path, manifest: Agreement, cluster_key: bytes = b"") -> Operator:
+    def create(cls, path: Path, manifest: "Agreement", cluster_key: bytes = b"") -> Operator:
         """Create a cluster. Raises ConfigError if the directory already contains one.
 
         cluster_key: the new secret, if the manifest's opaque names have needed it already.
@@ -116,12 +116,12 @@ class Operator:
         return cls(path)
 
     @property
-    def manifest(self) -> Agreement:
+    def manifest(self) -> "Agreement":
         """That of the cluster's first task, or the draft."""
         return self.manifests[0]
 
     @property
-    def manifests(self) -> tuple[Agreement, ...]:
+    def manifests(self) -> tuple["Agreement", ...]:
         """Those of the newest definition, or else the agreement in the join files."""
         from gossipfl.cluster.manifest import decode_manifest
 
@@ -132,7 +132,7 @@ class Operator:
         return tuple(first if e == first.body else decode_manifest(e) for e in definition.bodies)
 
     @property
-    def draft(self) -> Draft | None:
+    def draft(self) -> "Draft | None":
         """What the join files contain, if the cluster began without a file."""
         from gossipfl.cluster.draft import Draft
 
@@ -140,7 +140,7 @@ class Operator:
         return first if isinstance(first, Draft) else None
 
     @property
-    def definition(self) -> Definition | None:
+    def definition(self) -> "Definition | None":
         """The newest definition, or None."""
         from gossipfl.cluster.draft import open_definition
 
@@ -148,7 +148,7 @@ class Operator:
         return open_definition(signed, self._authority.public) if signed else None
 
     @property
-    def choices(self) -> dict[str, Options]:
+    def choices(self) -> dict[str, "Options"]:
         """The options of each task that was not made from a file, by its name."""
         from gossipfl.tasks.draft_options import decode_choices, name_of, split
 
@@ -161,7 +161,7 @@ class Operator:
             return {name_of(each): each for each in split(draft.options)} if draft else {}
         return decode_choices(read_bytes(path, SIGNED_BYTES_MAX), path)
 
-    def open_choices(self, sealed: bytes) -> dict[str, Options]:
+    def open_choices(self, sealed: bytes) -> dict[str, "Options"]:
         """Those in a header or a lineage. Raises StateError."""
         from gossipfl.tasks.draft_options import decode_choices
 
@@ -170,11 +170,11 @@ class Operator:
 
     def define(
         self,
-        manifests: Sequence[Agreement],
-        choices: Mapping[str, Options],
+        manifests: Sequence["Agreement"],
+        choices: Mapping[str, "Options"],
         step: int = 1,
         **public: Any,
-    ) -> Definition:
+    ) -> "Definition":
         """Sign and store the next definition. Raises ConfigError.
 
         step: a `Step`.  public: fields of its `Header`.
@@ -236,7 +236,7 @@ class Operator:
         return True
 
     @property
-    def joined(self) -> Agreement:
+    def joined(self) -> "Agreement":
         """The agreement in the join files."""
         from gossipfl.cluster.manifest import open_manifest
 
@@ -444,7 +444,7 @@ class Operator:
             except OSError as error:
                 raise StateError(f"cannot rename {self.path}: {error.strerror}") from None
 
-    def newest_release(self, subject: int = MODEL) -> Release | None:
+    def newest_release(self, subject: int = MODEL) -> "Release | None":
         """The newest release of this subject, or None."""
         from gossipfl.cluster.releases.envelope import FILE_MAX, decode_file
         from gossipfl.cluster.releases.release import open_release
@@ -456,7 +456,7 @@ class Operator:
         return open_release(signed, self._authority.public)
 
     def release(
-        self, subject: int, compose: Callable[[int, Release | None], tuple[Release, bytes]]
+        self, subject: int, compose: "Callable[[int, Release | None], tuple[Release, bytes]]"
     ) -> bytes:
         """Sign the next release. Returns its file.
 

@@ -43,7 +43,7 @@ class CompilingBar:
             self._bar.update(task, description=what)
 
 
-def _open(what: str) -> Progress:
+def _open(what: str) -> "Progress":
     # Imported here, because programs seldom compile.
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn

@@ -39,9 +39,9 @@ class Role(Protocol):
     @property
     def agreement(self) -> Agreement: ...
     @property
-    def manifest(self) -> Manifest | None: ...
+    def manifest(self) -> "Manifest | None": ...
     @property
-    def coordinator(self) -> Coordinator | None: ...
+    def coordinator(self) -> "Coordinator | None": ...
     @property
     def has_model(self) -> bool: ...
     @property
@@ -76,7 +76,7 @@ class Context:
     journal: Journal = field()
     progress: Progress = Factory(Progress)
     traffic: TrafficMeter = Factory(TrafficMeter)
-    daily_limit: DailyLimit | None = field()
+    daily_limit: "DailyLimit | None" = field()
     allowance: Allowance = field()
     gate: DeviceGate = field()
 
@@ -95,7 +95,7 @@ class Context:
         return Journal(self.store, position, run_blocking, self.observer, row_bytes)
 
     @daily_limit.default
-    def _open_daily_limit(self) -> DailyLimit | None:
+    def _open_daily_limit(self) -> "DailyLimit | None":
         if self.config.bytes_per_day is None:
             return None
         from gossipfl.runtime.budget.daily_limit import DailyLimit

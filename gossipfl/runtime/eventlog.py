@@ -32,7 +32,7 @@ class EventLog:
     When the file is full, it is renamed to `.1` and a new one begins.
     """
 
-    def __init__(self, path: Path, run_blocking: RunBlocking) -> None:
+    def __init__(self, path: Path, run_blocking: "RunBlocking") -> None:
         self._path = path
         self._run_blocking = run_blocking
         self._waiting: deque[Event] = deque(maxlen=WAITING_MAX)

@@ -93,7 +93,7 @@ class Progress:
     validation_rows: int | None = None
     basis: Basis = "validation"
     growth: Growth | None = None
-    answers: Answers | None = None
+    answers: "Answers | None" = None
     hits: tuple[tuple[int, int], ...] = ()
     temperature: float = 1.0
     offsets: Vector = NO_OFFSETS
@@ -121,8 +121,8 @@ class Progress:
     label_drift: float | None = None
     rows_left_out: int = 0
     rows_limited: int = 0
-    silences: tuple[Silence, ...] = ()
-    source_problems: tuple[State, ...] = ()
+    silences: tuple["Silence", ...] = ()
+    source_problems: tuple["State", ...] = ()
     limits: dict[str, str] = Factory(dict)
     refused_files: list[str] = Factory(list)
     is_data_lost: bool = False
@@ -142,7 +142,7 @@ class Progress:
     interval_reason: str = ""
     spared_rounds: float = 0.0
     pace: float = 1.0
-    group: GroupStatus | None = None
+    group: "GroupStatus | None" = None
     awaits_group: bool = False
     twins: dict[str, float] = Factory(dict)
 

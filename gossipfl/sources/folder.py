@@ -71,7 +71,7 @@ class _File:
     has_labels: bool = False
     closed: bool = False
     failing: bool = False
-    followed: GrowingFile | None = None
+    followed: "GrowingFile | None" = None
     whole: FileReport = Factory(FileReport)
 
     @property
@@ -186,7 +186,7 @@ class Folder:
         return max(clocks, key=lambda clock: (clock.step_s > 0, clock.last_s), default=LogClock())
 
     @property
-    def late_lines(self) -> list[Result]:
+    def late_lines(self) -> list["Result"]:
         """See `FileReport`."""
         files = [*self._files.values()]
         return [line for file in files if file.seen for line in file.report.late_lines]
@@ -362,7 +362,7 @@ class Folder:
         self._keep_loaded(followed)
         return arrival
 
-    def _keep_loaded(self, followed: GrowingFile) -> None:
+    def _keep_loaded(self, followed: "GrowingFile") -> None:
         self._loaded.pop(followed, None)
         self._loaded[followed] = None
         if len(self._loaded) > LOADED_MAX:

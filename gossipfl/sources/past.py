@@ -66,7 +66,7 @@ class Past:
     """
 
     def __init__(
-        self, sources: Sequence[Source], recorder: Recorder | None, environment: Environment
+        self, sources: Sequence[Source], recorder: "Recorder | None", environment: Environment
     ) -> None:
         self._sources = sources
         self._recorder = recorder

@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from gossipfl.sources.live.recorder import Recorder
 
 NO_DATA: Final = "say what to learn from: --data FILE, such as a .csv or .xlsx, or FOLDER"
-NO_RECORDERS: Final[Mapping[str, Recorder]] = MappingProxyType({})
+NO_RECORDERS: Final[Mapping[str, "Recorder"]] = MappingProxyType({})
 
 
 def open_recorders(
     config: NodeConfig, name: str, observer: Observer, schema: Schema | None = None
-) -> Mapping[str, Recorder]:
+) -> Mapping[str, "Recorder"]:
     """One for each machine with addresses. They need the state directory locked.
 
     name: of the device.  schema: if it is known. Streams of fast signals are not recorded.
@@ -43,7 +43,7 @@ def open_recorders(
 def open_sources(
     config: NodeConfig,
     schema: Schema,
-    recorders: Mapping[str, Recorder] = NO_RECORDERS,
+    recorders: Mapping[str, "Recorder"] = NO_RECORDERS,
     *,
     is_local: bool = False,
 ) -> dict[str, Source]:
@@ -57,7 +57,7 @@ def open_sources(
 def open_source(
     config: NodeConfig,
     schema: Schema,
-    recorder: Recorder | None = None,
+    recorder: "Recorder | None" = None,
     machine: str = ONLY,
     *,
     is_local: bool = False,

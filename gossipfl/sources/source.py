@@ -75,7 +75,7 @@ class Source(Folder):
         self.result_files: dict[str, ResultFile] = {}
 
     @cached_property
-    def _ends(self) -> Ends:
+    def _ends(self) -> "Ends":
         from gossipfl.data.store.ends import Ends
 
         return Ends()
@@ -122,7 +122,7 @@ class Source(Folder):
         """Read the files with these settings, and with what earlier runs have found."""
         self.format = evolve(given, is_of_folder=self.single is None and not self.is_live)
 
-    def note_texts(self, lessons: Iterable[Result]) -> None:
+    def note_texts(self, lessons: Iterable["Result"]) -> None:
         """Remember the texts of lessons that the model has under opaque names."""
         rules = [rule for rule in self.schema.recipe if any(map(is_opaque, rule.values))]
         if rules:
@@ -132,7 +132,7 @@ class Source(Folder):
             if given is not self.format:
                 self.follow_format(given)
 
-    def note_codes(self, lessons: Iterable[Result]) -> None:
+    def note_codes(self, lessons: Iterable["Result"]) -> None:
         """Remember the well-known codes in the readings of lessons, which exports need."""
         if self.schema.independent:  # an export of a private model must not depend on single rows
             return
@@ -145,7 +145,7 @@ class Source(Folder):
         if not {*pairs} <= {*self.format.known.lesson_codes}:
             self.follow_format(self.format.after(KnownFormat(lesson_codes=pairs[:NAMES_MAX])))
 
-    def note_lessons(self, changed: Sequence[Result], read_newest: ReadNewest) -> None:
+    def note_lessons(self, changed: Sequence["Result"], read_newest: ReadNewest) -> None:
         """Lessons were read from the disk, or these have just been stored. It can block."""
 
     def _take_results(self, name: str) -> bool:
@@ -240,7 +240,9 @@ class Source(Folder):
         with file_errors(self.recording):
             return self._builder.load_inputs(self.recording, self.format)
 
-    def tail(self, names: Collection[str], stored: Any = None, **kinds: Collection[str]) -> Tailing:
+    def tail(
+        self, names: Collection[str], stored: Any = None, **kinds: Collection[str]
+    ) -> "Tailing":
         """A reader of each new reading of these columns; see `Tail` and `SignalReader`."""
         from gossipfl.data.store.readings import Tail
         from gossipfl.data.streaming.signals import SignalReader
@@ -250,7 +252,7 @@ class Source(Folder):
         tail.stores_rows = self.has_log  # a withdrawn lesson must not stay in the node's database
         return tail
 
-    def measures(self) -> dict[str, Measure]:
+    def measures(self) -> dict[str, "Measure"]:
         """The columns that can have an alarm, also those that the model does not read."""
         from gossipfl.data.store.readings import find_measures
 

@@ -88,7 +88,7 @@ class _Continued(io.RawIOBase):
     def readable(self) -> bool:
         return True
 
-    def readinto(self, buffer: WriteableBuffer) -> int:
+    def readinto(self, buffer: "WriteableBuffer") -> int:
         count = self._start.readinto(buffer)
         if not count:
             part = self._rest.read1(len(memoryview(buffer)))

@@ -47,9 +47,9 @@ class Taught:
     called_s: float | None = None
     novel: int = 0
     stated: dict[float, float] = Factory(dict)
-    marks: dict[float, Mark] = Factory(dict)
+    marks: "dict[float, Mark]" = Factory(dict)
     _dated: array[float] = Factory(lambda: array("d"))  # moments and times, alternating
-    _lacks: dict[Key, Lack] = Factory(dict)  # of the lessons that wait for their class
+    _lacks: "dict[Key, Lack]" = Factory(dict)  # of the lessons that wait for their class
     _counts: Counter[str] = Factory(Counter)
     _has_gap: dict[float, bool] = Factory(dict)  # of the newest lessons, by their moments
 
@@ -58,7 +58,7 @@ class Taught:
         """See `Folder.unknown`."""
         return +Counter(dict(self._counts))  # another thread can change it
 
-    def note_times(self, lessons: Iterable[Result]) -> None:
+    def note_times(self, lessons: "Iterable[Result]") -> None:
         self.stated |= {x.since_s: x.time_s for x in lessons if x.time_s is not None}
         if len(self.stated) > 2 * STATED_KEPT:
             self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
@@ -106,12 +106,12 @@ class Taught:
                 brief.add(moment)
         return brief
 
-    def note_marks(self, lessons: Iterable[Result]) -> None:
+    def note_marks(self, lessons: "Iterable[Result]") -> None:
         from gossipfl.data.results.marks import mark_of  # few clusters need it
 
         self.marks.update({lesson.since_s: mark_of(lesson) for lesson in lessons})
 
-    def note_waiting(self, changed: Iterable[Key], waiting: Mapping[Key, Lack]) -> None:
+    def note_waiting(self, changed: "Iterable[Key]", waiting: "Mapping[Key, Lack]") -> None:
         """Of the lessons that were stored or removed, these wait."""
         for key in changed:
             if (lack := self._lacks.pop(key, None)) is not None:

@@ -114,7 +114,7 @@ class TrainingRows:
     results_path: Path | None = None
     lessons_path: Path | None = None
     is_local: bool = False
-    _results: list[Results] = Factory(list)  # at most one
+    _results: list["Results"] = Factory(list)  # at most one
 
     @property
     def has_results(self) -> bool:
@@ -124,7 +124,7 @@ class TrainingRows:
             return False
         return bool(self._results or source.result_files or source.late_lines)
 
-    def open_results(self) -> Results:
+    def open_results(self) -> "Results":
         """The late results."""
         from gossipfl.sources.lessons.results.following import (
             FollowedResults,
@@ -140,7 +140,7 @@ class TrainingRows:
             self._results.append(kind(self.folder, *paths, is_private=self.privacy is not None))
         return self._results[0]
 
-    def follow_results(self, *, is_edited: bool) -> Joined | None:
+    def follow_results(self, *, is_edited: bool) -> "Joined | None":
         """See `FollowedResults.follow`. None while there are no results."""
         assert self.results_path is not None
         assert self.lessons_path is not None
@@ -149,11 +149,13 @@ class TrainingRows:
         return cast("FollowedResults", self.open_results()).follow(is_edited=is_edited)
 
     @property
-    def stores(self) -> list[ResultStore]:
+    def stores(self) -> list["ResultStore"]:
         """Those of the late results, once they are open."""
         return [store for each in self._results for store in (each.lessons, each.timed)]
 
-    def lesson_history(self, records: PrivacyRecords, neighbours: Collection[str]) -> LessonHistory:
+    def lesson_history(
+        self, records: PrivacyRecords, neighbours: Collection[str]
+    ) -> "LessonHistory":
         """records: those that all jobs share. `privacy` can be an older copy.
 
         neighbours: the device's other machines.
@@ -164,7 +166,7 @@ class TrainingRows:
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
         return LessonHistory.read(records, store, marks, neighbours)
 
-    def relabel(self, joined: Joined, *, is_start: bool = False) -> Dataset | None:
+    def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.
 
         Returns the new rows, but not the lessons of a start.

@@ -402,7 +402,7 @@ def _stray_remedy(like: Path, spec: ModelSpec) -> str:
 
 def propose_for_recordings(
     like: Path, spec: ModelSpec, *, needs_target: bool = True
-) -> RecordingsProposal:
+) -> "RecordingsProposal":
     """See `propose_recordings`."""
     from gossipfl.data.schema_inference.recordings import propose_recordings
 

@@ -29,16 +29,16 @@ class Interaction(Protocol):
 
     def manifest(
         self, name: str, spec: Any, cluster: Any, context: Any, *, may_act: bool
-    ) -> Manifest:
+    ) -> "Manifest":
         """That of a `ModelSpec` and a `ClusterSpec`.  may_act: whether nothing real can move."""
 
     def close(self) -> None:
         """Release what its learners and judges have opened."""
 
-    def learner(self, manifest: Manifest, context: Any, seed: int) -> Learner:
+    def learner(self, manifest: "Manifest", context: Any, seed: int) -> "Learner":
         """The learner of a simulated node."""
 
-    def judge(self, manifest: Manifest, context: Any) -> Callable[[Vector | None, int], float]:
+    def judge(self, manifest: "Manifest", context: Any) -> "Callable[[Vector | None, int], float]":
         """What gives a model's score on that node for a random seed, and leaves the node as is.
 
         None instead of a model stands for the best of random and some constant actions.
@@ -58,10 +58,10 @@ class TaskOptions:
         """What the selected task learns from, if it has no data file."""
         return None
 
-    def choices(self, default: Choices) -> Choices:
+    def choices(self, default: "Choices") -> "Choices":
         """The user's choices about a file, with those that these options make."""
         return default
 
-    def windowing(self, default: Windowing) -> Windowing:
+    def windowing(self, default: "Windowing") -> "Windowing":
         """How rows become examples, if this task is selected."""
         return default

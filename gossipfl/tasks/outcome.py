@@ -38,7 +38,7 @@ class Outcome:
     held_groups: the people or machines of recordings that are only in `held`.
     """
 
-    model: TrainedModel
+    model: "TrainedModel"
     fits: int
     best: int
     stopped_early: bool
@@ -172,7 +172,7 @@ class Reporter:
             *test,
         ]
 
-    def assess(self, model: UsableModel, examples: Dataset) -> Assessment:
+    def assess(self, model: "UsableModel", examples: Dataset) -> Assessment:
         """The quality on examples with known targets. Raises DataError."""
         report = model.judge(examples)
         if isinstance(report, LabelReport):

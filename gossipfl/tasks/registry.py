@@ -29,7 +29,7 @@ TASKS: Final = {
     "classification": ("Classification", "classes", ""),
     "regression": ("Regression", "values", ""),
 }
-REGISTRY: Final[Registry[Task]] = Registry(
+REGISTRY: Final["Registry[Task]"] = Registry(
     "task",
     "gossipfl.tasks",
     "gossipfl.tasks.task:Task",
@@ -38,22 +38,22 @@ REGISTRY: Final[Registry[Task]] = Registry(
 
 
 @cache
-def task_class(name: str) -> type[Task]:
+def task_class(name: str) -> "type[Task]":
     """The class of a key of `TASKS`, or of an installed plug-in. Raises ConfigError."""
     return REGISTRY.find(name)
 
 
-def task_name(schema: Schema) -> str:
+def task_name(schema: "Schema") -> str:
     """A key of `TASKS`, or the PACKAGE/NAME of a plug-in."""
     return schema.plugin or next(name for name, (_, x, _) in TASKS.items() if getattr(schema, x))
 
 
-def task_of(schema: Schema) -> Task:
+def task_of(schema: "Schema") -> "Task":
     """The task for which a model of this schema is trained. Raises ConfigError."""
     return task_class(task_name(schema))(schema)
 
 
-def has_plain_outputs(schema: Schema) -> bool:
+def has_plain_outputs(schema: "Schema") -> bool:
     """Whether the outputs are classes or values as they are, which answers/assessing/ can judge."""
     plain = "classification" if schema.classes else "regression"
     if not schema.plugin:
@@ -62,15 +62,15 @@ def has_plain_outputs(schema: Schema) -> bool:
     return task.is_supervised and task.answers is task_class(plain).answers
 
 
-def fitter_of(schema: Schema) -> Fitter:
+def fitter_of(schema: "Schema") -> "Fitter":
     return task_of(schema).fitter(schema)
 
 
-def reporter_of(schema: Schema) -> Reporter:
+def reporter_of(schema: "Schema") -> "Reporter":
     return task_of(schema).reporter(schema)
 
 
-def chosen_task(choices: Choices) -> type[Task]:
+def chosen_task(choices: "Choices") -> "type[Task]":
     """The task that proposes a file's schema. Raises ConfigError if several are chosen."""
     names = [name for name, (*_, field) in TASKS.items() if field and getattr(choices, field)]
     if choices.plugin in TASKS:
@@ -89,14 +89,14 @@ def takes_labels(options: Mapping[str, Any]) -> bool:
     return all(task.is_supervised for task in chosen)
 
 
-def with_plugin(schema: Schema, choices: Choices) -> Schema:
+def with_plugin(schema: "Schema", choices: "Choices") -> "Schema":
     """A proposed schema, for the chosen plug-in if there is one. Raises ConfigError."""
     if not choices.plugin:
         return schema
     return evolve(chosen_task(choices).adapt(schema), plugin=REGISTRY.full_name(choices.plugin))
 
 
-def check_sensitivity(sensitivity: Sensitivity, *schemas: Schema) -> None:
+def check_sensitivity(sensitivity: "Sensitivity", *schemas: "Schema") -> None:
     """Raises ConfigError for a setting that the task of none of these schemas uses."""
     chosen = [field.name for field, value in values_of(sensitivity) if value]
     if chosen and not any(task_name(each) == "anomaly_detection" for each in schemas):

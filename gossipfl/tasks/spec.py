@@ -107,16 +107,16 @@ class ReadingSpec:
         return next((each for each in self.tasks if next(values_of(each))[1]), None)
 
     @property
-    def wanted_extractor(self) -> Wanted:
+    def wanted_extractor(self) -> "Wanted":
         """The feature extractor that long windows get."""
         return "auto"
 
-    def windowing(self) -> Windowing:
+    def windowing(self) -> "Windowing":
         """How rows become examples. Raises ConfigError."""
         usual = self._own_windowing()
         return self.task.windowing(usual) if self.task else usual
 
-    def _own_windowing(self) -> Windowing:
+    def _own_windowing(self) -> "Windowing":
         from gossipfl.data.windows import Windowing
 
         stride = self.window if self.stride is None else self.stride
@@ -124,7 +124,7 @@ class ReadingSpec:
             length=self.window, stride=stride, label=self.window_label, horizon=self.horizon
         )
 
-    def choices(self) -> Choices:
+    def choices(self) -> "Choices":
         """What these options say about the columns of a file. Raises ConfigError."""
         from gossipfl.data.cells.content import is_plain
         from gossipfl.data.cells.words import find_name
@@ -190,7 +190,7 @@ def _fill_number(text: str) -> float:
         ) from None
 
 
-def _model_file(given: Any) -> ModelFile:
+def _model_file(given: Any) -> "ModelFile":
     from gossipfl.learning.model_file import ModelFile, read_model
 
     return given if isinstance(given, ModelFile) else read_model(Path(given))
@@ -212,7 +212,7 @@ def _weights(given: Any) -> str | tuple[float, ...]:
 class ModelSpec(ReadingSpec):
     """The examples, the layers and the training of a model."""
 
-    model: ModelFile | None = setting(
+    model: "ModelFile | None" = setting(
         None,
         "TOML file with the layers and the training settings. Flags override it.",
         metavar="PATH",
@@ -288,7 +288,7 @@ class ModelSpec(ReadingSpec):
     )
 
     @property
-    def wanted_extractor(self) -> Wanted:
+    def wanted_extractor(self) -> "Wanted":
         """By default none with the options that describe a model of the readings themselves."""
         in_file = self.model and (self.model.layers is not None or self.model.shape)
         own_layers = self.linear or self.hidden or in_file

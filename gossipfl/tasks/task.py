@@ -89,16 +89,16 @@ class Task:
     score: ClassVar[Score] = Score("R squared")
 
     # These derive the schema: from a file, or from the outline of rows on other devices.
-    proposer: ClassVar[type[Proposer]] = lazy("gossipfl.data.schema_inference.proposal:Proposer")
-    outline_proposer: ClassVar[type[OutlineProposer]] = lazy(
+    proposer: ClassVar["type[Proposer]"] = lazy("gossipfl.data.schema_inference.proposal:Proposer")
+    outline_proposer: ClassVar["type[OutlineProposer]"] = lazy(
         "gossipfl.data.schema_inference.outline_proposal:OutlineProposer"
     )
-    fitter: ClassVar[type[Fitter]] = lazy("gossipfl.tasks.fitter:Fitter")
-    reporter: ClassVar[type[Reporter]] = lazy("gossipfl.tasks.outcome:Reporter")
-    printer: ClassVar[type[Printer]] = lazy("gossipfl.tasks.printer:Printer")
-    answers: ClassVar[type[Answers]] = lazy("gossipfl.tasks.answers:Answers")
+    fitter: ClassVar["type[Fitter]"] = lazy("gossipfl.tasks.fitter:Fitter")
+    reporter: ClassVar["type[Reporter]"] = lazy("gossipfl.tasks.outcome:Reporter")
+    printer: ClassVar["type[Printer]"] = lazy("gossipfl.tasks.printer:Printer")
+    answers: ClassVar["type[Answers]"] = lazy("gossipfl.tasks.answers:Answers")
     # Evaluates simulated nodes, if the score of single examples says too little.
-    trial: ClassVar[type[Trial] | None] = None
+    trial: ClassVar["type[Trial] | None"] = None
     # The `LiveTask` of running nodes.
     live: ClassVar[Any] = lazy("gossipfl.tasks.regression.live:Live")
 
@@ -121,8 +121,8 @@ class Task:
         return ExampleBuilder(self.schema)
 
     def open_learner(
-        self, manifest: Manifest, config: Any, context: Callable[[], Any]
-    ) -> Learner | None:
+        self, manifest: "Manifest", config: Any, context: Callable[[], Any]
+    ) -> "Learner | None":
         """The learner of a node with this `NodeConfig`. None if it trains on rows.
 
         context: returns what a user's code may know about the node. Raises ConfigError.
@@ -132,18 +132,18 @@ class Task:
             raise ConfigError(f"--environment: this cluster {purpose}; give --data FILE")
         return None
 
-    def decode_state(self, content: bytes) -> TaskState:
+    def decode_state(self, content: bytes) -> "TaskState":
         """The reverse of `model.state.encode()`. Raises ValueError or TypeError."""
         raise ValueError("models of this task have no state")
 
     def evaluate(
         self,
-        model: UsableModel,
+        model: "UsableModel",
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
-        note: Note = lambda _: None,
-    ) -> Assessment:
+        note: "Note" = lambda _: None,
+    ) -> "Assessment":
         """The quality on data that were not used in training. Raises DataError.
 
         events: the column of `--events`. Raises ConfigError if the task has no use for it.
@@ -173,11 +173,11 @@ class Task:
         return with_wholes(found, model, readings)
 
     def test(
-        self, model: UsableModel, data: Path | Arrays, test: Path, given: FileFormat
-    ) -> Assessment:
+        self, model: "UsableModel", data: Path | Arrays, test: Path, given: FileFormat
+    ) -> "Assessment":
         """`evaluate` on the rows of `test`, right after training on `data`."""
         return self.evaluate(model, test, given)
 
-    def wrapper(self, model: UsableModel) -> Wrapper | None:
+    def wrapper(self, model: "UsableModel") -> "Wrapper | None":
         """The function that exported files have around the network, if its outputs need one."""
         return None

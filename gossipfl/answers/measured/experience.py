@@ -42,7 +42,7 @@ class Experience:
     ceiling: Float32Array | None = None
     imputer: Imputer | None = None
     intervals: Intervals | None = None
-    correction: Correction | None = None
+    correction: "Correction | None" = None
     is_private: bool = False
 
     @property

@@ -46,7 +46,7 @@ class ModelChoice:
 
         return self.state if self.model else find_state(self.state, [SEED])
 
-    def find(self, **form: bool) -> UsableModel:
+    def find(self, **form: bool) -> "UsableModel":
         """The model. Raises StateError and ConfigError."""
         from gossipfl.node.model_loading import find_model
 
@@ -64,7 +64,7 @@ class ModelChoice:
             **form,
         )
 
-    def format_of(self, given: FileFormat, note: Callable[[str], None]) -> FileFormat:
+    def format_of(self, given: "FileFormat", note: Callable[[str], None]) -> "FileFormat":
         """The options for files, beside the node's saved settings. Raises ConfigError."""
         from gossipfl.data.readers.device_formats import beside_node
         from gossipfl.node.saved_settings.device_files import saved_machines
@@ -88,10 +88,10 @@ class ModelForm(ModelChoice):
         "Run the model in 8-bit integers. It must have been trained with --quantise int8."
     )
 
-    def find(self, **form: bool) -> UsableModel:
+    def find(self, **form: bool) -> "UsableModel":
         return super().find(int8=self.int8, shared=self.shared, **form)
 
-    def prepared(self) -> UsableModel:
+    def prepared(self) -> "UsableModel":
         """The model, with the compiled code that runs it."""
         from gossipfl.runtime.kernels import prepare_model
 

@@ -25,7 +25,7 @@ _TO_FOLDER = "put the files into a folder, and name that"
 AS_JSON = click.option("--json", "as_json", is_flag=True, help="Print all values as JSON.")
 
 
-def data_file(name: str) -> Path | Arrays:
+def data_file(name: str) -> "Path | Arrays":
     """The type of --data: a path, or the name of a data set in this package."""
     from gossipfl.data.datasets.named import find_file
 

@@ -32,7 +32,7 @@ class Bar:
     style: str
 
 
-def print_wearables(report: Report) -> None:
+def print_wearables(report: "Report") -> None:
     console = make_console(highlight=False)
     _print_run(console, report)
     console.print("\nAccuracy on two people whose data no process has seen", style="bold")
@@ -53,7 +53,7 @@ def print_wearables(report: Report) -> None:
     )
 
 
-def print_thermostats(report: Thermostats) -> None:
+def print_thermostats(report: "Thermostats") -> None:
     console = make_console(highlight=False)
     _print_run(console, report)
     heading = "Error of the setpoint one hour ahead, in two weeks that no home trained on"
@@ -78,7 +78,7 @@ def describe_change(alone: float, together: float, write: Callable[[float], str]
     return f"{verb} from {write(alone)} alone to {write(together)} together"
 
 
-def _print_run(console: Console, run: ProvenRun) -> None:
+def _print_run(console: Console, run: "ProvenRun") -> None:
     proof = run.proof
     disjoint = "no two opened the same file" if proof.files_are_disjoint else "FILES OVERLAP"
     encrypted = "all encrypted" if proof.links_are_encrypted else "NOT ALL ENCRYPTED"
@@ -129,7 +129,7 @@ def _print_chart(
         console.print(f"  {'':<{NAME_WIDTH}}{meaning}", style="dim")
 
 
-def _conclude(console: Console, run: ProvenRun, finding: str) -> None:
+def _conclude(console: Console, run: "ProvenRun", finding: str) -> None:
     """A run whose proof fails allows no conclusion."""
     if run.proof.holds:
         sent_kb = fmean(run.sent_bytes) / 1000

@@ -62,7 +62,7 @@ def plain(proposal: Proposal) -> dict[str, Any]:
     return found | {"notes": [*found["notes"], *proposal.notes, *proposal.hints]}
 
 
-def print_proposal(proposal: Proposal | RecordingsProposal | PicturesProposal) -> None:
+def print_proposal(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
     """Print the columns, the target, the number of examples, and the options that change them."""
     if not isinstance(proposal, Proposal):
         click.echo("\n".join([*proposal.notes, *(f"note: {each}" for each in proposal.hints)]))

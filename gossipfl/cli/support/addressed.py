@@ -179,7 +179,7 @@ def tell(sentence: str) -> None:
     click.echo(sentence, err=True)
 
 
-def listening() -> Listening | None:
+def listening() -> "Listening | None":
     """What the present command shall listen to, or None if it has a file."""
     context = click.get_current_context()
     given = context.meta.get(_KEY)

@@ -44,7 +44,7 @@ class News:
     """What a command has signed."""
 
     name: str
-    is_on: Callable[[Receipt], bool]
+    is_on: Callable[["Receipt"], bool]
 
 
 EVERYTHING: Final = News("What is signed", lambda each: each.is_equal)
@@ -132,7 +132,7 @@ def _names(operator: Operator) -> dict[int, str]:
 
 def _collect(
     operator: Operator, flags: dict[str, Any], news: News, awaited: Collection[int]
-) -> list[Receipt]:
+) -> "list[Receipt]":
     """Through `gossipfl watch` if it runs, and else as a viewer if a member can be found."""
     state = watch_state(operator)
     is_asked = bool(given_config(None, flags).peer) or _searches(**flags)
@@ -168,7 +168,7 @@ def _may_remember(operator: Operator) -> bool:
     return (state / "state.db").exists()
 
 
-def _asker(operator: Operator) -> Callable[[], Awaitable[Receipts]]:
+def _asker(operator: Operator) -> "Callable[[], Awaitable[Receipts]]":
     from gossipfl.operator.viewer.receipts import Receipts
 
     async def read() -> Receipts:
@@ -180,7 +180,7 @@ def _asker(operator: Operator) -> Callable[[], Awaitable[Receipts]]:
 
 def _visit(
     operator: Operator, flags: dict[str, Any], news: News, awaited: Collection[int]
-) -> list[Receipt]:
+) -> "list[Receipt]":
     from gossipfl.cli.support.visiting import (
         visit,  # it takes a second to import
     )
@@ -195,8 +195,8 @@ def _visit(
 
 
 async def await_receipts(
-    read: Callable[[], Awaitable[Receipts]], news: News, awaited: Collection[int], quiet_s: float
-) -> list[Receipt]:
+    read: "Callable[[], Awaitable[Receipts]]", news: News, awaited: Collection[int], quiet_s: float
+) -> "list[Receipt]":
     """Returns when all awaited devices have answered, or when no further one is found."""
     until_s = trio.current_time() + DELIVERY_S
     linked: set[int] | None = None

@@ -133,7 +133,7 @@ def run_device(
             postpone_masks()
         sinks = _open_sinks(settings, events)
 
-        def reopen(config: NodeConfig, joining: JoinWait | None = None) -> Device:
+        def reopen(config: NodeConfig, joining: "JoinWait | None" = None) -> Device:
             return Device(
                 config,
                 *sinks,
@@ -143,7 +143,7 @@ def run_device(
                 **brought,
             )
 
-        def open_device(joining: JoinWait | None) -> Device:
+        def open_device(joining: "JoinWait | None") -> Device:
             config = after_join() if after_join and joining is None else settings
             device = reopen(_prepare_node(config, joining) if is_node else config, joining)
             if on_open is not None and joining is None:
@@ -182,7 +182,7 @@ def run_device(
         signal.raise_signal(signal.Signals[name])  # the exit status says that it has not joined
 
 
-def _try_joining(settings: NodeConfig, join: Path) -> Joiner | None:
+def _try_joining(settings: NodeConfig, join: Path) -> "Joiner | None":
     """None if the device can start as a member."""
     import trio
 
@@ -193,7 +193,7 @@ def _try_joining(settings: NodeConfig, join: Path) -> Joiner | None:
     return None if trio.run(joiner.try_first) else joiner
 
 
-async def _await_admission(joiner: Joiner, open_device: OpenDevice) -> Device | str:
+async def _await_admission(joiner: "Joiner", open_device: "OpenDevice") -> "Device | str":
     """The member, or the name of the signal that has stopped the node."""
     from gossipfl.node.applicant import Applicant
     from gossipfl.runtime.observer import Event, Observer
@@ -219,7 +219,7 @@ async def _await_admission(joiner: Joiner, open_device: OpenDevice) -> Device | 
     return signals[0]
 
 
-def _prepare_node(settings: NodeConfig, joining: JoinWait | None) -> NodeConfig:
+def _prepare_node(settings: NodeConfig, joining: "JoinWait | None") -> NodeConfig:
     """Its settings with calls as data. A device that is in no cluster and joins none makes one."""
     from gossipfl.runtime.state.home import Home
     from gossipfl.runtime.state.moving import FORMER, settle_move
@@ -239,7 +239,7 @@ def _prepare_node(settings: NodeConfig, joining: JoinWait | None) -> NodeConfig:
     return settings
 
 
-def _open_sinks(settings: NodeConfig, events: str) -> list[Sink]:
+def _open_sinks(settings: NodeConfig, events: str) -> "list[Sink]":
     from gossipfl.runtime.event_printers import SINKS
 
     sink = SINKS[events]

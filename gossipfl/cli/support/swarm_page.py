@@ -17,7 +17,7 @@ STAY_S: Final = 600.0
 @contextmanager
 def open_page(
     address: str | None, tested_on: str = "", *, may_stay: bool = True
-) -> Iterator[SwarmPage | None]:
+) -> Iterator["SwarmPage | None"]:
     """Without an address there is no page. It stays after the run only in a terminal."""
     if address is None:
         yield None

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 WATCH_NAME_MAX: Final = 16
 
 
-def watch_state(operator: Operator) -> Path:
+def watch_state(operator: "Operator") -> Path:
     """The state directory of `gossipfl watch` for a cluster that was created here."""
     from gossipfl.operator.directory import IN_STATE
 
@@ -25,7 +25,7 @@ def watch_state(operator: Operator) -> Path:
     return usual_watch_state(operator)
 
 
-def usual_watch_state(operator: Operator) -> Path:
+def usual_watch_state(operator: "Operator") -> Path:
     """The same outside the cluster's directory. Socket paths are limited, so long names are cut."""
     name = operator.path.name
     if len(name) > WATCH_NAME_MAX:
@@ -33,7 +33,7 @@ def usual_watch_state(operator: Operator) -> Path:
     return expand(WATCH) / name
 
 
-def with_contacts(config: NodeConfig, operator: Operator | None) -> NodeConfig:
+def with_contacts(config: "NodeConfig", operator: "Operator | None") -> "NodeConfig":
     """A viewer's settings, with the addresses from its invitation or from a backup as peers."""
     from attrs import evolve
 
@@ -72,7 +72,7 @@ def ask_viewer(state: Path, what: str, **arguments: str) -> dict[str, Any] | Non
         return None
 
 
-def ask_fleet(state: Path) -> FleetView | None:
+def ask_fleet(state: Path) -> "FleetView | None":
     """The devices as a running viewer knows them. Raises StateError if another program answers."""
     from gossipfl.fleet.view import FleetView
     from gossipfl.runtime.status_socket import read_answer

@@ -214,7 +214,7 @@ class Budget:
     chosen: bool[n], the rows that have paid for the newest step. None if all have.
     """
 
-    chosen: Mask | None = None
+    chosen: "Mask | None" = None
 
     def __init__(
         self,

@@ -107,5 +107,5 @@ class PrivacyRecords:
 
     book: Book
     rows: UsedRows
-    course: tuple[int, Course] | None = None
+    course: "tuple[int, Course] | None" = None
     is_by_hand: bool = False

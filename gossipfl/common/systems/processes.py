@@ -79,7 +79,7 @@ def usable_cores() -> int:
     return len(os.sched_getaffinity(0)) if IS_LINUX else os.cpu_count() or 1
 
 
-def fork_worker(work: Callable[[Connection], None]) -> tuple[BaseProcess, Connection]:
+def fork_worker(work: Callable[["Connection"], None]) -> tuple["BaseProcess", "Connection"]:
     """The started process, and the pipe with what `work` sends. See CAN_FORK.
 
     The worker never collects the garbage that it inherits. Destructors of libraries such as Ray
@@ -107,7 +107,7 @@ def fork_worker(work: Callable[[Connection], None]) -> tuple[BaseProcess, Connec
     return process, ours
 
 
-def cause_of_end(worker: BaseProcess, if_killed: str) -> str:
+def cause_of_end(worker: "BaseProcess", if_killed: str) -> str:
     """Why a worker has closed its pipe without a last message.
 
     if_killed: the text for SIGKILL, with which Linux ends a process when memory runs out.

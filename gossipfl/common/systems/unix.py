@@ -211,7 +211,7 @@ def is_locked(folder: Path) -> bool:
 
 async def listen_locally(
     path: Path, backlog: int
-) -> tuple[trio.SocketListener, Callable[[trio.SocketStream], Awaitable[bool]]]:
+) -> tuple["trio.SocketListener", Callable[["trio.SocketStream"], Awaitable[bool]]]:
     """A listener at a new path in a private folder, and the check that each client has to pass."""
     import trio
 
@@ -229,13 +229,13 @@ async def listen_locally(
     return trio.SocketListener(listening), admit
 
 
-async def connect_locally(path: Path) -> trio.SocketStream:
+async def connect_locally(path: Path) -> "trio.SocketStream":
     import trio
 
     return await trio.open_unix_socket(str(path))
 
 
-def connect_blocking(path: Path, timeout_s: float) -> socket.socket:
+def connect_blocking(path: Path, timeout_s: float) -> "socket.socket":
     """For threads without a trio loop. Raises BlockingIOError while the backlog is full."""
     import socket
 

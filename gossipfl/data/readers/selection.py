@@ -47,7 +47,7 @@ class Selection:
     keeps_rows: bool = False
     has_sparse_rows: bool = False
     is_new: bool = False
-    layout: Layout | None = None
+    layout: "Layout | None" = None
 
     @property
     def late_targets(self) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ _SUMMER_TIME_S: Final = 3600.0
 _REPEATED_MAX: Final = 0.1
 
 
-def fold_late_lines(table: Table, selection: Selection) -> tuple[Table, list[Result]]:
+def fold_late_lines(table: Table, selection: Selection) -> tuple[Table, list["Result"]]:
     """The table with the values of such lines in their rows, and the lines, with written times."""
     names = selection.late_targets
     target = table.find(names[0]) if names else None

@@ -97,7 +97,7 @@ class FeatureExtractor:
         return len(self.scale)
 
     @cached_property
-    def plan(self) -> SignalPlan:
+    def plan(self) -> "SignalPlan":
         from gossipfl.data.signals.plan import LIMITS, plan_for
 
         gains = (1 / np.array(self.scale)[:, 1]).astype(np.float32)

@@ -57,7 +57,7 @@ def read_recent(
     builder: ExampleBuilder,
     given: FileFormat,
     scale: Scale | None,
-    ends: Ends | None = None,
+    ends: "Ends | None" = None,
     is_enough: IsEnough = lambda _: True,
     most: int = EXAMPLES_MAX,
 ) -> Recent:

@@ -22,5 +22,5 @@ class FileReport:
     unknown: Counter[str] = Factory(Counter)
     oldest_s: float | None = None
     newest_s: float | None = None
-    clock: LogClock | None = None
-    late_lines: list[Result] = Factory(list)
+    clock: "LogClock | None" = None
+    late_lines: "list[Result]" = Factory(list)

@@ -157,7 +157,7 @@ class Knocks:
     def _own_digests(self) -> bytes:
         return self._environment.own_knocks.digests(self._environment.wall_clock())
 
-    def _load_passages(self) -> Callable[[], Passages]:
+    def _load_passages(self) -> Callable[[], "Passages"]:
         from gossipfl.gossip.links.passages import Passages
 
         return partial(Passages, self._environment.answer_knock, frame_of)

@@ -95,7 +95,7 @@ class Neighbour:
     scope: trio.CancelScope = Factory(trio.CancelScope)
     ended: str | None = None
     assembler: Assembler = Factory(Assembler)
-    account: NeighbourAccount | None = None
+    account: "NeighbourAccount | None" = None
     since_s: float = field(init=False)
     id: Id = field(init=False)
     exchange: bytes = field(init=False)

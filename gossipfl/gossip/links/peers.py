@@ -43,7 +43,7 @@ class Peers:
     membership, relaying: the services that exchange messages about members and relayed links.
     """
 
-    def __init__(self, context: Context, topology: Topology | None) -> None:
+    def __init__(self, context: Context, topology: "Topology | None") -> None:
         config = context.config
         rng = context.rng
         seat = context.job.coordinator

@@ -131,7 +131,7 @@ class SummarySharing:
         return len(dropped), sum(not kept.issuperset(topics) for topics in dropped.values())
 
     def publish(
-        self, content: bytes, topics: frozenset[int], codec: SummaryCodec | None = None
+        self, content: bytes, topics: frozenset[int], codec: "SummaryCodec | None" = None
     ) -> None:
         """Spread this device's summaries, if they have changed. Empty content withdraws them.
 

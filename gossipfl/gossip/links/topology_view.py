@@ -29,7 +29,7 @@ class TopologyView:
     epoch: the number of the present round, which follows from the wall clock.
     """
 
-    _topology: Topology | None
+    _topology: "Topology | None"
     _own: tuple[str, str]
     _live: Callable[[], Mapping[str, str]]
     _epoch: Callable[[], int]

@@ -48,7 +48,7 @@ class Mixer:
         scheme: Scheme,
         central: CentralLinks,
         health: Health | None,
-        rule: Merge | None = None,
+        rule: "Merge | None" = None,
     ) -> None:
         """Restore the saved links, and repeat on the replica what it missed.
 

@@ -98,7 +98,7 @@ class LocalTraining:
 
     learner: Learner
     inputs: Inputs
-    private: PrivateLearner | None
+    private: "PrivateLearner | None"
     moments: MomentSet
     best: BestWatch
     must_beat_constant: bool

@@ -31,7 +31,7 @@ class LocalLearning:
         model: NodeModel,
         answering: AnsweringModel,
         rehearsing: Rehearsing | None,
-        labels_of: LabelsOf,
+        labels_of: "LabelsOf",
     ) -> None:
         self._labels_of = labels_of
         self._context = context
@@ -63,7 +63,7 @@ class LocalLearning:
                 definition = await self._learn(reader, definition)
 
     async def _learn(
-        self, reader: LocalReader, definition: LocalDefinition
+        self, reader: "LocalReader", definition: LocalDefinition
     ) -> LocalDefinition | None:
         """Returns the next definition."""
         from gossipfl.jobs.local.learner import LocalLearner  # most nodes need none
@@ -84,7 +84,7 @@ class LocalLearning:
         finally:
             self._reader = None
 
-    async def _open(self, definition: LocalDefinition) -> LocalReader | None:
+    async def _open(self, definition: LocalDefinition) -> "LocalReader | None":
         from gossipfl.jobs.local.cluster_view import read_knowledge
         from gossipfl.jobs.local.rows import LocalReader
 

@@ -195,10 +195,10 @@ class Batches(ABC):
         """Begin a batch if one is due, or resume one. It blocks, and can raise StateError."""
 
     @abstractmethod
-    def _count(self) -> BatchStatus:
+    def _count(self) -> "BatchStatus":
         """The status, as if the device had no group."""
 
-    def status(self) -> BatchStatus:
+    def status(self) -> "BatchStatus":
         status = self._count()
         if not (status.learning_rows and self._context.progress.awaits_group):
             return status
@@ -347,7 +347,7 @@ class RowBatches(Batches):
         _, budget.elsewhere = self._new_rows.spent
         return budget
 
-    def _count(self) -> BatchStatus:
+    def _count(self) -> "BatchStatus":
         from gossipfl.fleet.status import BatchStatus
 
         learning = (self._entered or self._learner.rows) if self._is_learning else 0

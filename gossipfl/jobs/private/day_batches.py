@@ -170,7 +170,7 @@ class DayBatches(Batches):
         budget.elsewhere = self._days.most_spent(days.first) - budget.cost
         return budget
 
-    def _count(self) -> BatchStatus:
+    def _count(self) -> "BatchStatus":
         from gossipfl.fleet.status import BatchStatus
 
         learning = self._learner.rows if self._is_learning else 0

@@ -168,7 +168,7 @@ class CourseTrack(Track[Course]):
             return "ended"
         return "paused" if self._revoked > REVOKED_MAX * len(self._partners) else "running"
 
-    def course_status(self) -> CourseStatus:
+    def course_status(self) -> "CourseStatus":
         """The state of the current course, also if there is none."""
         from gossipfl.fleet.status import CourseStatus
 

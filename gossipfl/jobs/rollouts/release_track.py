@@ -157,7 +157,7 @@ class Track[T]:
         if finding is not None:
             self._perform(self._distribution.report(self._sign(finding)))
 
-    def status(self) -> ReleaseStatus | None:
+    def status(self) -> "ReleaseStatus | None":
         """State of the newest release; None without one."""
         rollout = self._rollout
         release = rollout.release
@@ -178,7 +178,7 @@ class Track[T]:
             stages=[self._stage(number) for number in range(len(release.stages))],
         )
 
-    def _stage(self, number: int) -> StageStatus:
+    def _stage(self, number: int) -> "StageStatus":
         from gossipfl.fleet.status import StageStatus
 
         rollout = self._rollout

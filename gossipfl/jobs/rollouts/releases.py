@@ -62,22 +62,22 @@ class Releases:
             self._parts[GROUPS] = ServicePart(context, "groups", self._load_groups)
             self.groups = self._parts[GROUPS].get()
 
-    def _load_models(self) -> Callable[[], ModelTrack]:
+    def _load_models(self) -> Callable[[], "ModelTrack"]:
         from gossipfl.jobs.rollouts.model_track import ModelTrack
 
         return partial(self._build, ModelTrack)
 
-    def _load_settings(self) -> Callable[[], SettingsTrack]:
+    def _load_settings(self) -> Callable[[], "SettingsTrack"]:
         from gossipfl.jobs.rollouts.settings_track import SettingsTrack
 
         return partial(self._build, SettingsTrack)
 
-    def _load_courses(self) -> Callable[[], CourseTrack]:
+    def _load_courses(self) -> Callable[[], "CourseTrack"]:
         from gossipfl.jobs.rollouts.course_track import CourseTrack
 
         return partial(self._build, CourseTrack)
 
-    def _load_groups(self) -> Callable[[], GroupTrack]:
+    def _load_groups(self) -> Callable[[], "GroupTrack"]:
         from gossipfl.jobs.rollouts.group_track import GroupTrack
 
         return partial(self._build, GroupTrack)
@@ -89,7 +89,7 @@ class Releases:
         return track
 
     @property
-    def _tracks(self) -> list[Track[Any]]:
+    def _tracks(self) -> list["Track[Any]"]:
         return [part.built for part in self._parts.values() if part.built is not None]
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
@@ -127,14 +127,14 @@ class Releases:
         for track in self._tracks:
             await track.attend()
 
-    async def _need(self, subject: int) -> Track[Any]:
+    async def _need(self, subject: int) -> "Track[Any]":
         if subject not in self._parts:
             lacking = "courses" if subject == COURSE else "groups"
             raise Untrusted(f"nodes of this cluster train without {lacking}")
         track: Track[Any] = await self._parts[subject].need()
         return track
 
-    def status(self, subject: int) -> ReleaseStatus | None:
+    def status(self, subject: int) -> "ReleaseStatus | None":
         track: Track[Any] | None = self._parts[subject].built
         return None if track is None else track.status()
 

@@ -59,12 +59,12 @@ class LateResults:
         return local_zone() if zone is None else zone.key
 
     @property
-    def lessons(self) -> ResultStore:
+    def lessons(self) -> "ResultStore":
         """Only `learn` and `withdraw` may change its lessons."""
         return self._rows.open_results().lessons
 
     @property
-    def timed(self) -> ResultStore:
+    def timed(self) -> "ResultStore":
         """The same for the results for times."""
         return self._rows.open_results().timed
 
@@ -73,23 +73,23 @@ class LateResults:
         """The number of stored results."""
         return sum(store.tally.kept for store in self._rows.stores)
 
-    async def learn(self, results: Sequence[Result]) -> Joined:
+    async def learn(self, results: Sequence["Result"]) -> "Joined":
         """Returns when those with rows are on the disk, with their rows. Raises StateError."""
         if self._recorder is not None and (times := [x.until_s for x in results if not x.id]):
             await self._recorder.save_until(max(times))
         return await self._change(lambda known: known.offer(results))
 
-    async def withdraw(self, results: Sequence[Result]) -> None:
+    async def withdraw(self, results: Sequence["Result"]) -> None:
         """Returns when they have left the disk and the rows. Raises StateError."""
         await self._change(lambda known: known.withdraw(results))
 
-    async def find_timed(self, since_s: float, until_s: float) -> list[Result]:
+    async def find_timed(self, since_s: float, until_s: float) -> list["Result"]:
         """The stored results for times within a stretch. Raises StateError."""
         store = self.timed
         found: list[Result] = await self._context.run_blocking(store.find_within, since_s, until_s)
         return found
 
-    async def follow_labels(self, labels: Sequence[Result]) -> list[int]:
+    async def follow_labels(self, labels: Sequence["Result"]) -> list[int]:
         """Replace the results that follow from labels. Returns the number of rows of each."""
         async with self._following:  # or a withdrawal could overtake its label
             if labels != self.labels:
@@ -150,8 +150,8 @@ class LateResults:
                 self._needs = needs
 
     def _offer_messages(
-        self, messages: Sequence[tuple[str, float, float | str | None]], known: Results
-    ) -> Joined:
+        self, messages: Sequence[tuple[str, float, float | str | None]], known: "Results"
+    ) -> "Joined":
         from gossipfl.data.results.matching import Key, Result
         from gossipfl.sources.lessons.result_values import check_value
 
@@ -175,7 +175,9 @@ class LateResults:
         joined.extend(known.offer(valid, may_wait=True))
         return joined
 
-    async def _change(self, change: Callable[[Results], Joined], *, applies: bool = True) -> Joined:
+    async def _change(
+        self, change: Callable[["Results"], "Joined"], *, applies: bool = True
+    ) -> "Joined":
         """applies: False if the job ends, so that the change only has to reach the disk."""
         async with self._lock:
             # What is stored has to reach the rows, even if its caller has gone.
@@ -193,7 +195,7 @@ class LateResults:
             await self._on_stored()
         return joined
 
-    async def _apply(self, joined: Joined) -> None:
+    async def _apply(self, joined: "Joined") -> None:
         readings = self._rows.readings
         removed = readings.removed
         relabel = partial(self._rows.relabel, joined)
@@ -210,6 +212,6 @@ class LateResults:
             joined.left_out = await self._inputs.hold(find) if needs_look else find()
 
 
-def _with_labels(labels: Sequence[Result], known: Results) -> Joined:
+def _with_labels(labels: Sequence["Result"], known: "Results") -> "Joined":
     known.labels = labels
     return known.update()

@@ -82,7 +82,9 @@ def _make_trainer(manifest: Manifest, inputs: TrainingData, seed: int, newest: i
     return personalise(trainer, manifest.split(), manifest.personal, manifest.initial_model())
 
 
-def _make_private(context: JobContext, manifest: Manifest, inputs: TrainingData) -> PrivateLearner:
+def _make_private(
+    context: JobContext, manifest: Manifest, inputs: TrainingData
+) -> "PrivateLearner":
     # Only private clusters need them.
     from gossipfl.cluster.privacy.learner import OwnNoise, PrivateLearner
     from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of

@@ -169,7 +169,7 @@ class TrainingData(Inputs):
             return None
         return np.hstack([self.lesson_history(x).find_twins(rows, reader) for x in self.machines])
 
-    def lesson_history(self, machine: str) -> LessonHistory:
+    def lesson_history(self, machine: str) -> "LessonHistory":
         assert self._records is not None
         neighbours = self.machines.keys() - {machine}
         return self.machines[machine].lesson_history(self._records, neighbours)

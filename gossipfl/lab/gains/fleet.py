@@ -166,7 +166,7 @@ def read_whole_devices(
     whole = data if isinstance(data, Arrays) else named[0]
     notes = list[str]()
 
-    def show(proposal: Proposal | RecordingsProposal | PicturesProposal) -> None:
+    def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
         notes.extend(proposal.notes)
         if isinstance(proposal, Proposal):
             notes.extend(_describe_constants(proposal, (*spec.choices().without, column or "")))

@@ -78,8 +78,8 @@ async def run_swarm[T](
     title: str,
     at_end: Callable[[], Awaitable[T]],
     script: FaultScript = QUIET,
-    server: ServerScores | None = None,
-    page: SwarmPage | None = None,
+    server: "ServerScores | None" = None,
+    page: "SwarmPage | None" = None,
     churn: ChurnPlan | None = None,
 ) -> tuple[Result, list[View], T]:
     """Start all nodes, observe them until they have converged, and stop them.

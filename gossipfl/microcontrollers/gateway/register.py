@@ -278,7 +278,7 @@ def _move(folder: DeviceFolder, manifest_id: bytes, sealed: bytes) -> None:
         home.unlock()
 
 
-def _agreement(folder: Path, given: Admission) -> Agreement:
+def _agreement(folder: Path, given: Admission) -> "Agreement":
     """That of the newest definition, in the join file or in this folder of a node."""
     from gossipfl.cluster.draft import open_definition  # all are slow to import
     from gossipfl.cluster.manifest import open_agreement
@@ -290,7 +290,7 @@ def _agreement(folder: Path, given: Admission) -> Agreement:
     return first_agreement(open_agreement(given), definition)
 
 
-def check_trainable(agreement: Agreement, any_size: bool) -> None:
+def check_trainable(agreement: "Agreement", any_size: bool) -> None:
     """Raises ConfigError if chips cannot train it. A draft has no model yet."""
     from gossipfl.cluster.draft import Draft
     from gossipfl.cluster.manifest import Manifest

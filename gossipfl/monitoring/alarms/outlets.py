@@ -97,7 +97,7 @@ class Outlets:
             parts = (x for each in posts if each.receiver == DEFAULT for x in each.parts)
             self._runs.put(described(parts))
 
-    def _parts_for(self, hook: Hook, posts: Sequence[Post]) -> Iterator[list[Held]]:
+    def _parts_for(self, hook: "Hook", posts: Sequence[Post]) -> Iterator[list[Held]]:
         """An address that several receivers have gets each change once."""
         first: dict[Notice, str] = {}
         for post in (each for each in posts if each.receiver in hook.receivers):
@@ -144,7 +144,7 @@ def own_origin(config: NodeConfig, cluster: str, device: str) -> Origin:
     )
 
 
-def open_outlets(config: NodeConfig) -> tuple[list[Hook], Path | None]:
+def open_outlets(config: NodeConfig) -> "tuple[list[Hook], Path | None]":
     """Where messages are sent, and the program to run.
 
     Raises ConfigError, with the setting and a remedy.

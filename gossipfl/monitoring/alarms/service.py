@@ -51,7 +51,7 @@ RECORD_S: Final = 1.0
 
 def _open_readings(
     context: JobContext, board: Board, early: Mapping[str, Rule], watching: Watching
-) -> Readings | LiveReadings:
+) -> "Readings | LiveReadings":
     """early: see `find_limits`."""
     job = context.job
     if job.recorder is None and job.has_model:

@@ -32,7 +32,7 @@ def alarm_queries(machines: Machines) -> dict[str, Query]:
     return {"alarms": alarms, "order": order}
 
 
-def _meant(machines: Machines, order: Order) -> list[Machine]:
+def _meant(machines: Machines, order: "Order") -> list[Machine]:
     """Without a name, all that it can concern. Only maintenance needs one. Raises ConfigError."""
     from gossipfl.fleet.delivery.orders import Action
 

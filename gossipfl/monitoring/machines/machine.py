@@ -30,7 +30,7 @@ class Machine:
     """
 
     def __init__(
-        self, context: JobContext, predictions: Sequence[Predictions], alarms: Alarms | None
+        self, context: JobContext, predictions: Sequence[Predictions], alarms: "Alarms | None"
     ) -> None:
         self.context, self.name, self.title = context, context.name, context.title
         self.predictions = predictions
@@ -46,7 +46,7 @@ class Machine:
         return (self.name, *self.context.config.machine_names)
 
     @property
-    def framing(self) -> Framing | None:
+    def framing(self) -> "Framing | None":
         """Its cameras, if it has any."""
         recorder = self.context.job.recorder
         return None if recorder is None else recorder.framing
@@ -88,7 +88,7 @@ class Machine:
         """The accepted events between two Unix times are unusual again."""
         await self._detecting.take_back(from_s, until_s)
 
-    async def obey(self, order: Order) -> str:
+    async def obey(self, order: "Order") -> str:
         """See `Desk.obey`."""
         if self.alarms is not None:
             return await self.alarms.desk.obey(order)
@@ -137,7 +137,7 @@ class Machine:
         await self._changed.wait()
 
 
-def _open_past(context: JobContext, predictions: Sequence[Predictions]) -> Past | None:
+def _open_past(context: JobContext, predictions: Sequence[Predictions]) -> "Past | None":
     """None for seeds, apps and NPZ files, which have no dated rows."""
     sources = [each.source for each in predictions if each.source is not None]
     if context.job.recorder is None and not any(source.can_grow for source in sources):

@@ -83,7 +83,7 @@ class Machines(Mapping[str, Machine]):
 
 def _open_alarms(
     context: JobContext, jobs: Sequence[Mapping[str, Predictions]]
-) -> DeviceAlarms | None:
+) -> "DeviceAlarms | None":
     if not context.has_alarms:
         return None
     from gossipfl.monitoring.alarms.device import DeviceAlarms  # seeds need no memory for it

@@ -94,7 +94,7 @@ def _live(machine: Machine) -> LiveStatus | None:
     return None if recorder is None else live_status(recorder, machine.context.progress.limits)
 
 
-def live_status(recorder: Recorder, limits: dict[str, str]) -> LiveStatus:
+def live_status(recorder: "Recorder", limits: dict[str, str]) -> LiveStatus:
     from gossipfl.sources.live.report import address_views, sensor_views  # files need no such code
 
     feeds = zip(address_views(recorder), recorder.listener.feeds, strict=True)

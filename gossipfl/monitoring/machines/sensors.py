@@ -49,7 +49,7 @@ class SensorAnswers:
         return {"lines": lines or ["No sensor seems to have been replaced."]}
 
 
-def _replacements(machine: Machine) -> Replacements:
+def _replacements(machine: Machine) -> "Replacements":
     if (recorder := machine.context.job.recorder) is None:
         raise ConfigError(
             "this node records no sensors. For a file with a renamed column, start it with "

@@ -49,7 +49,7 @@ class Camera:
     machine: Machine
     name: str
     viewfinder: Viewfinder
-    framing: Framing
+    framing: "Framing"
 
     @property
     def id(self) -> str:

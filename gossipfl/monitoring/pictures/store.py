@@ -59,7 +59,7 @@ class PictureStore:
     def is_overfull(self) -> bool:
         return sum(self.sizes.values()) > self._bytes_max or len(self.sizes) > FILES_MAX
 
-    def add(self, place: Place, evidence: Evidence, is_labelled: Callable[[Place], bool]) -> None:
+    def add(self, place: Place, evidence: "Evidence", is_labelled: Callable[[Place], bool]) -> None:
         """Raises StateError."""
         content = msgpack.packb(astuple(evidence))
         if len(content) > self._bytes_max:
@@ -86,7 +86,7 @@ class PictureStore:
             self.sizes = {key: size for key, size in self.sizes.items() if key != place}
         shorten_inventory(self._folder)
 
-    def read(self, place: Place) -> Evidence | None:
+    def read(self, place: Place) -> "Evidence | None":
         """None if the file is missing or damaged."""
         # A node that only deletes its pictures needs none of their packages.
         from gossipfl.monitoring.pictures.evidence import Evidence

@@ -41,7 +41,7 @@ class Labeller:
     def __init__(
         self,
         directory: Path,
-        machines: Mapping[str, Machine],
+        machines: Mapping[str, "Machine"],
         observer: Observer,
         run_blocking: RunBlocking,
         wall_clock: Callable[[], float],

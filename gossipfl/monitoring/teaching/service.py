@@ -196,7 +196,7 @@ class Teaching(Labeller):
         own = self.word_store.lists.own
         return own is not None and own.edition > self.book.edition
 
-    def _of(self, machine: str) -> Recognising:
+    def _of(self, machine: str) -> "Recognising":
         from gossipfl.monitoring.teaching.event_recognising import EventRecognising
         from gossipfl.monitoring.teaching.recognising import Recognising
 

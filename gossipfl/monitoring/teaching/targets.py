@@ -147,7 +147,7 @@ def _warn_of_zone(label: Label, late: LateResults) -> Iterator[str]:
         yield f"In the time zone of the data, that is {logged}: correct it if you meant other rows"
 
 
-def _result_of(label: Label, late: LateResults) -> Result | None:
+def _result_of(label: Label, late: LateResults) -> "Result | None":
     """A number alone can be the code of a fault, so it teaches no value."""
     classes = late.source.schema.classes
     if not classes or not label.until_s:

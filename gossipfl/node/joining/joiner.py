@@ -44,7 +44,7 @@ class Joiner:
         return self.join
 
     async def try_first(
-        self, limit_s: float = FIRST_S, run_blocking: RunBlocking = trio.to_thread.run_sync
+        self, limit_s: float = FIRST_S, run_blocking: "RunBlocking" = trio.to_thread.run_sync
     ) -> bool:
         """Returns whether the device can start as a member. Otherwise an `Applicant` continues.
 

@@ -102,7 +102,7 @@ class Join:
     sealed: bytes = b""
     invitation: Invitation | None = None
     patience: Patience = COMMAND
-    _answer: tuple[Invitation, Reply] | None = None
+    _answer: "tuple[Invitation, Reply] | None" = None
 
     async def ask(self, say: Callable[[str], None], waited_s: float = 0.0) -> None:
         """Returns when the device has a join file. Raises Unreachable or Untrusted.
@@ -143,7 +143,7 @@ class Join:
         former = _cluster_in(home, home.path / FORMER / ADMISSION)
         record_decision(home, self.option, f"in {present} after {former}")
 
-    def _take_answer(self, home: Home, invitation: Invitation, reply: Reply) -> None:
+    def _take_answer(self, home: Home, invitation: Invitation, reply: "Reply") -> None:
         key = home.device_key()
         name = open_with(key, reply.join_file).certificate_of(key).name
         former = stored_admission(home.admission, key)
@@ -321,7 +321,7 @@ def fetch(
     config: NodeConfig,
     invitation: Invitation,
     say: Callable[[str], None],
-) -> Reply:
+) -> "Reply":
     """Use the invitation for this key. Raises Unreachable or Untrusted."""
     return trio.run(_fetch, key, name, config, invitation, say, COMMAND, 0.0)
 
@@ -334,7 +334,7 @@ async def _fetch(
     say: Callable[[str], None],
     patience: Patience,
     waited_s: float,
-) -> Reply:
+) -> "Reply":
     from gossipfl.node.joining.request import Request, fetch_over_network  # needed only once
 
     reply = await fetch_over_network(

@@ -34,7 +34,9 @@ if TYPE_CHECKING:
 NEXT_KEY: Final = "next.key"
 
 
-def admit_new_key(config: NodeConfig, invitation: Invitation, say: Callable[[str], None]) -> Reply:
+def admit_new_key(
+    config: NodeConfig, invitation: Invitation, say: Callable[[str], None]
+) -> "Reply":
     """The node can still run. Raises ConfigError, StateError, Unreachable or Untrusted."""
     if invitation.replaces:
         raise ConfigError(
@@ -57,7 +59,7 @@ def admit_new_key(config: NodeConfig, invitation: Invitation, say: Callable[[str
     return fetch(key, name_for(invitation.role, config), config, invitation, say)
 
 
-def take_new_key(home: Home, invitation: Invitation, reply: Reply) -> str:
+def take_new_key(home: Home, invitation: Invitation, reply: "Reply") -> str:
     """Returns the device's new name. Raises StateError, also while the node runs."""
     with home.locked(), file_errors(home.path):
         key = _next_key(home)

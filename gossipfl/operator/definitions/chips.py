@@ -23,7 +23,7 @@ CHIPS: Final = "chips.json"
 SINGLE: Final = "single "
 
 
-def note_served_chips(operator: Operator, device: Device) -> None:
+def note_served_chips(operator: Operator, device: "Device") -> None:
     """Call `note_chips` with those among the present members."""
     agent = device.agent
     records = (each.record for each in agent.peers.overlay.members) if agent else ()

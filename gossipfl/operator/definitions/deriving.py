@@ -72,7 +72,7 @@ def derive_from_file(
     *,
     given: FileFormat | None = None,
     classes: tuple[str, ...] = (),
-    show: Show | None = None,
+    show: "Show | None" = None,
 ) -> Manifest:
     """`derive` for the schema of a file. Raises ConfigError and DataError.
 

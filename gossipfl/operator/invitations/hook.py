@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class InvitationHook:
     """Answers invited devices while the node has the cluster's signing key."""
 
-    def __init__(self, device: Device, directory: Callable[[], Path | None]) -> None:
+    def __init__(self, device: "Device", directory: Callable[[], Path | None]) -> None:
         self._device = device
         self._directory = directory
         self._service: InvitationService | None = None
@@ -37,7 +37,7 @@ class InvitationHook:
         if self._service is not None:
             await self._service.answer(link, knock)
 
-    def _open(self, directory: Path) -> InvitationService:
+    def _open(self, directory: Path) -> "InvitationService":
         from gossipfl.operator.directory import Operator
         from gossipfl.operator.invitations.book import Book
         from gossipfl.operator.invitations.service import InvitationService

@@ -42,7 +42,7 @@ class SeedLearner(IdleLearner):
     size: length of the vector that is gossiped. whole: adds the private layers to such a vector.
     """
 
-    coordinator: Coordinator
+    coordinator: "Coordinator"
     size: int
     whole: Callable[[Vector], Vector]
 

@@ -72,7 +72,7 @@ class Replica:
         samples: int,
         step_size: float,
         activity: float,
-        robust: RobustMixing | None = None,
+        robust: "RobustMixing | None" = None,
     ) -> None:
         self.parameters = initial.copy()
         self.control = np.zeros_like(initial)

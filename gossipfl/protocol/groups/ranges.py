@@ -170,7 +170,7 @@ class RangeSeat:
         self,
         call: RangesWanted,
         shared: Shared,
-        masks: Masks,
+        masks: "Masks",
         columns: Mapping[str, Sequence[Series]],
     ) -> Shared:
         """With new shares for those columns of the call that are due."""

@@ -105,7 +105,7 @@ def _stored_model(db: sqlite3.Connection) -> bytes:
         return hash_all(iter(lambda: body.read(1 << 20), b""))
 
 
-def read_chain(path: Path) -> Stored:
+def read_chain(path: Path) -> "Stored":
     """The chain in a database. Changes nothing, also while a node runs. Raises StateError."""
     from gossipfl.fleet.audit.verification import Stored  # nodes verify nothing
 

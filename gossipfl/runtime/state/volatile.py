@@ -27,7 +27,7 @@ def describe_volatile(events: Container[str]) -> str:
     return f"{PROBLEM}; {ADVICE}" if "state.volatile" in events else ""
 
 
-def warn_if_volatile(state: Path, observer: Observer) -> None:
+def warn_if_volatile(state: Path, observer: "Observer") -> None:
     if needs_warning(state):
         observer.emit("state.volatile", directory=str(state), problem=PROBLEM, advice=ADVICE)
 

@@ -7,7 +7,7 @@ from gossipfl.common.plugins import Registry
 if TYPE_CHECKING:
     from gossipfl.sources.front_ends.front_end import FrontEnd
 
-FRONT_ENDS: Final[Registry[FrontEnd]] = Registry(
+FRONT_ENDS: Final["Registry[FrontEnd]"] = Registry(
     "front end",
     "gossipfl.front_ends",
     "gossipfl.sources.front_ends.front_end:FrontEnd",

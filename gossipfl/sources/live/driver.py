@@ -117,7 +117,7 @@ class Driver(ABC):
 
     explores = has_history = False
     inherited: Sequence[Inherited] = ()
-    viewfinder: Viewfinder | None = None
+    viewfinder: "Viewfinder | None" = None
     polls: ClassVar[bool] = False
     options: ClassVar[Mapping[str, str]] = {}
     remedies: ClassVar[Mapping[str, str]] = {}

@@ -379,7 +379,7 @@ class Recorder:
             self._reported_losses = self.losses
             self._observer.emit("data.warning", warning=self.losses.describe())
 
-    def _read_needed(self) -> NeededRows:
+    def _read_needed(self) -> "NeededRows":
         from gossipfl.sources.live.needed_rows import NeededRows  # few recordings are full
 
         targets = [self.find_sensor(name) or name for name in self.late.expected]

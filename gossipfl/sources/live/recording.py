@@ -104,7 +104,7 @@ class Recording:
         bytes_max: float,
         place: str = "",
         *,
-        needed: Callable[[], NeededRows] | None = None,
+        needed: "Callable[[], NeededRows] | None" = None,
     ) -> None:
         """Continues after a killed process or a power cut. Raises StateError.
 

@@ -67,7 +67,7 @@ class LiveSource(Source):
     is_live: ClassVar[bool] = True
 
     def __init__(
-        self, config: NodeConfig, schema: Schema, recorder: Recorder | None, machine: str
+        self, config: NodeConfig, schema: Schema, recorder: "Recorder | None", machine: str
     ) -> None:
         """Raises ConfigError."""
         if isinstance(schema.columns, int):

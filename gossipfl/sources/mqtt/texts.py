@@ -247,7 +247,7 @@ def _xml(text: str) -> Any:
         return None
 
 
-def _element(element: Element, depth: int) -> Any:
+def _element(element: "Element", depth: int) -> Any:
     if depth >= DEPTH_MAX:
         return TOO_DEEP
     children: dict[str, list[Any]] = {}

@@ -61,7 +61,7 @@ class StreamAddress:
     place: str
     path: str = ""
     port: Settings | None = None
-    topic: MqttDriver | None = None
+    topic: "MqttDriver | None" = None
     program: Program | None = None
     rate_hz: float = 0.0
     pcm: SampleFormat | None = None
@@ -117,7 +117,7 @@ def _program(address: Address, pcm: SampleFormat | None) -> Program | None:
     return SoundCard(address, pcm)
 
 
-def _topic(address: Address) -> MqttDriver:
+def _topic(address: Address) -> "MqttDriver":
     from gossipfl.sources.mqtt.driver import MqttDriver
 
     if not is_one_topic(address):

@@ -94,7 +94,7 @@ def _read_topic(address: StreamAddress, stop: threading.Event) -> Chunks:
     """Each message ends a line, unless it has raw samples."""
     waiting = Waiting()
 
-    def take(message: Published) -> None:
+    def take(message: "Published") -> None:
         content = message.payload
         count = waiting.qsize()
         if address.pcm is None:

@@ -77,26 +77,26 @@ class Live(LiveTask):
     must_beat_constant = False  # noise cannot be forecast, and normal rows can be noise
     state_key = "usual"
 
-    def __init__(self, manifest: Manifest) -> None:
+    def __init__(self, manifest: "Manifest") -> None:
         from gossipfl.tasks.anomaly_detection.online.thresholds import Thresholds
 
         super().__init__(manifest)
         columns = len(manifest.schema.target) if manifest.protection.is_plain("profiles") else 0
         self._thresholds = Thresholds(columns)
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         from gossipfl.tasks.anomaly_detection.readings import scored_names
 
         return condition_targets(scored_names(manifest.schema))
 
-    def open_predictor(self, setup: Setup) -> Predictor:
+    def open_predictor(self, setup: "Setup") -> "Predictor":
         from gossipfl.tasks.anomaly_detection.online.predictor import AnomalyPredictor
 
         return AnomalyPredictor(setup, self.named_targets(setup.manifest), self._thresholds)
 
     def stored_state(
-        self, model: TrainedModel, read: Callable[[str], Any], rounds: int
-    ) -> TaskState | None:
+        self, model: "TrainedModel", read: Callable[[str], Any], rounds: int
+    ) -> "TaskState | None":
         from gossipfl.tasks.anomaly_detection.online.condition import KEPT, Condition
 
         condition = Condition(model.manifest.schema, read(KEPT))

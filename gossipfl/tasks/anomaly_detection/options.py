@@ -37,10 +37,10 @@ class Options(TaskOptions):
         "normal if they recur like a state of the machine]",
     )
 
-    def choices(self, default: Choices) -> Choices:
+    def choices(self, default: "Choices") -> "Choices":
         if not self.anomalies:
             return evolve(default, anomalies="")
         return evolve(default, anomalies=self.judge or "auto", rare=self.rare or "")
 
-    def windowing(self, default: Windowing) -> Windowing:
+    def windowing(self, default: "Windowing") -> "Windowing":
         return type(default)(length=WINDOW if default.length == 1 else default.length, horizon=1)

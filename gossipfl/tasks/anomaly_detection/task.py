@@ -75,13 +75,13 @@ class AnomalyDetection(Task):
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
-        note: Note = lambda _: None,
-    ) -> Assessment:
+        note: "Note" = lambda _: None,
+    ) -> "Assessment":
         from gossipfl.tasks.anomaly_detection.evaluation import assess_events, evaluate_events
 
         return assess_events(evaluate_events(model, table_file(data), given, events))
 
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         from gossipfl.tasks.anomaly_detection.export import score_wrapper
 
         return score_wrapper(model)

@@ -30,7 +30,7 @@ class Live(LiveTask):
 
     targets: Targets
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         return Targets(manifest.schema.target, manifest.schema.classes)
 
     def entities(self, topics: str) -> Entities:

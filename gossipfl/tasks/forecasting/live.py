@@ -40,7 +40,7 @@ class Live(LiveTask):
     tolerated_loss = 2.0
     state_key = "ranges"
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         found = super().find_targets(manifest)
         # The reading of a meter is not what it adds in an hour.
         return evolve(found, measured=tuple({*found.names} - {*manifest.schema.increases}))
@@ -50,14 +50,14 @@ class Live(LiveTask):
 
         return ForecastOutlineProposer.span_min_s
 
-    def open_predictor(self, setup: Setup) -> Predictor:
+    def open_predictor(self, setup: "Setup") -> "Predictor":
         from gossipfl.tasks.forecasting.predictor import Forecaster
 
         return Forecaster(setup)
 
     def stored_state(
-        self, model: TrainedModel, read: Callable[[str], Any], rounds: int
-    ) -> TaskState | None:
+        self, model: "TrainedModel", read: Callable[[str], Any], rounds: int
+    ) -> "TaskState | None":
         from gossipfl.tasks.forecasting.past_errors import restore
         from gossipfl.tasks.live.predictor import KEPT
 

@@ -30,5 +30,5 @@ class Options(TaskOptions):
         metavar="COLUMN",
     )
 
-    def choices(self, default: Choices) -> Choices:
+    def choices(self, default: "Choices") -> "Choices":
         return evolve(default, ahead_h=self.ahead or 0, known=self.known)

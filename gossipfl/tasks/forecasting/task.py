@@ -73,7 +73,7 @@ class Forecasting(Task):
 
     def test(
         self, model: UsableModel, data: Path | Arrays, test: Path, given: FileFormat
-    ) -> Assessment:
+    ) -> "Assessment":
         from gossipfl.tasks.forecasting.evaluation import assess_forecasts, evaluate_forecasts
 
         report = evaluate_forecasts(model, test, given, history=table_file(data))
@@ -85,15 +85,15 @@ class Forecasting(Task):
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
-        note: Note = lambda _: None,
-    ) -> Assessment:
+        note: "Note" = lambda _: None,
+    ) -> "Assessment":
         from gossipfl.tasks.forecasting.evaluation import assess_forecasts, evaluate_forecasts
 
         refuse_events(events)
         report = evaluate_forecasts(model, table_file(data), given, note)
         return assess_forecasts(report, self.schema.target[0])
 
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         from gossipfl.tasks.forecasting.export import forecast_wrapper
 
         return forecast_wrapper(model)

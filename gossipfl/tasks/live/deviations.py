@@ -107,7 +107,7 @@ class NoiseFilter:
     Those are all of switches and texts, and those near the reading for the column's scale.
     """
 
-    def __init__(self, schema: Schema, scale: Scale | None = None) -> None:
+    def __init__(self, schema: "Schema", scale: "Scale | None" = None) -> None:
         """scale: that of the model's inputs."""
         self._least: dict[str, float] = {}
         kinds = dict(schema.kinds)

@@ -51,14 +51,14 @@ class LiveTask:
     # Key of `Predictor.state` in a node's answer about its model.
     state_key: ClassVar[str] = "state"
 
-    def __init__(self, manifest: Manifest | None = None) -> None:
+    def __init__(self, manifest: "Manifest | None" = None) -> None:
         self.targets = None if manifest is None else self.named_targets(manifest)
 
-    def named_targets(self, manifest: Manifest) -> Targets:
+    def named_targets(self, manifest: "Manifest") -> Targets:
         """`find_targets` with the name of the task, which their predictions carry."""
         return evolve(self.find_targets(manifest), task=task_name(manifest.schema))
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         """What the model predicts: by default a value for each output."""
         schema = manifest.schema
         names = manifest.schema.value_names
@@ -68,7 +68,7 @@ class LiveTask:
         """Seconds that the rows of a machine have to cover before training begins."""
         return 0.0
 
-    def open_predictor(self, setup: Setup) -> Predictor:
+    def open_predictor(self, setup: "Setup") -> "Predictor":
         """The predictor, in the state in which it was stored."""
         from gossipfl.tasks.live.rows import RowPredictor  # an unwatched node saves its memory
 
@@ -78,7 +78,7 @@ class LiveTask:
         """What a node without a source shows in place of predictions. It must not block."""
         return None
 
-    def judge_release(self, learner: Any, parameters: Vector) -> Evaluation:
+    def judge_release(self, learner: Any, parameters: "Vector") -> "Evaluation":
         """The evaluation by which a release is compared with the present model. It can block."""
         found: Evaluation = learner.evaluate(parameters)
         return found
@@ -87,8 +87,8 @@ class LiveTask:
         """Release what `Task.open_learner` has opened. The node has stopped."""
 
     def stored_state(
-        self, model: TrainedModel, read: Callable[[str], Any], rounds: int
-    ) -> TaskState | None:
+        self, model: "TrainedModel", read: Callable[[str], Any], rounds: int
+    ) -> "TaskState | None":
         """`Predictor.state` of a stopped node.  read: returns what it has stored under a name."""
         return None
 

@@ -24,7 +24,7 @@ def live_class(name: str) -> type[LiveTask]:
     return found
 
 
-def live_task(manifest: Manifest | None) -> LiveTask:
+def live_task(manifest: "Manifest | None") -> LiveTask:
     """manifest: None for the app of another framework. Raises ConfigError."""
     found: LiveTask = LiveTask() if manifest is None else task_of(manifest.schema).live(manifest)
     return found

@@ -36,7 +36,7 @@ class Targets:
     notable: str = ""
     task: str = ""
 
-    def read(self, outputs: NDArray[np.float32]) -> tuple[Float64Array, Float64Array]:
+    def read(self, outputs: "NDArray[np.float32]") -> "tuple[Float64Array, Float64Array]":
         """(codes, shares) f64[n, targets] in a model's outputs f32[n, k].
 
         A code is the number of a class, or a value. Shares are the probabilities of these classes.

@@ -28,7 +28,7 @@ class Live(LiveTask):
 
     targets: Targets
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         if manifest.model().loss == "binary":
             return Targets(manifest.schema.value_names, ("0", "1"), has_labels=True)
         return evolve(super().find_targets(manifest), increases=tuple(manifest.schema.increases))

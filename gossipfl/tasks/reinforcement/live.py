@@ -22,10 +22,10 @@ class Live(LiveTask):
     has_units = False
     is_measured = True
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         return Targets((RETURN,), (), ("",))
 
-    def observe(self, learner: NodeLearner, now_s: float) -> NewestRow:
+    def observe(self, learner: "NodeLearner", now_s: float) -> NewestRow:
         doing = f"{learner.exploration:.0%} of the actions are random"
         if not learner.exploration:
             doing = "follows the cluster's policy" if learner.steps else "waits for a policy"
@@ -41,10 +41,10 @@ class Live(LiveTask):
         )
         return NewestRow(row_s=now_s, predictions=(found,))
 
-    def judge_release(self, learner: NodeLearner, parameters: Vector) -> Evaluation:
+    def judge_release(self, learner: "NodeLearner", parameters: "Vector") -> "Evaluation":
         return learner.play(parameters)
 
-    def close(self, learner: NodeLearner | None) -> None:
+    def close(self, learner: "NodeLearner | None") -> None:
         if learner is not None:  # seeds and viewers have none
             learner.close()
 

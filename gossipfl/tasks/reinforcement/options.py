@@ -40,7 +40,7 @@ class Options(TaskOptions):
 
         return Practice(self.environment, self.discount or 0.0)
 
-    def choices(self, default: Choices) -> Choices:
+    def choices(self, default: "Choices") -> "Choices":
         if self.environment:
             refuse("environment", "data file")
         return default

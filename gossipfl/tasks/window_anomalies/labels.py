@@ -49,19 +49,19 @@ def choose_labels(names: Sequence[str], usual: Labels, meant: Mapping[str, str])
     return np.array(["" if word.isdigit() else word for word in words])
 
 
-def labels_of_clips(found: Collection, meant: Mapping[str, str]) -> Labels:
+def labels_of_clips(found: "Collection", meant: Mapping[str, str]) -> Labels:
     """Those of a table that calls some recording normal, or else see `choose_labels`."""
     if is_listed(found):
         return given_labels(found)
     return choose_labels([clip.name for clip in found.clips], given_labels(found), meant)
 
 
-def given_labels(found: Collection) -> Labels:
+def given_labels(found: "Collection") -> Labels:
     """The label that each recording would have in a classifier, or ""."""
     return np.array(["/".join(clip.labels) for clip in found.clips])
 
 
-def is_listed(found: Collection) -> bool:
+def is_listed(found: "Collection") -> bool:
     """Whether a table has the labels, and calls some recording normal."""
     return bool({*found.target} & {*found.columns} and find_normal(given_labels(found)).any())
 

@@ -21,22 +21,22 @@ class Live(live.Live):
     greeting = LiveTask.greeting
     receive = LiveTask.receive
 
-    def __init__(self, manifest: Manifest) -> None:
+    def __init__(self, manifest: "Manifest") -> None:
         LiveTask.__init__(self, manifest)
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         from gossipfl.tasks.window_anomalies.subjects import subject_of
 
         return live.condition_targets(subject_of(manifest.schema).all_findings())
 
-    def open_predictor(self, setup: Setup) -> Predictor:
+    def open_predictor(self, setup: "Setup") -> "Predictor":
         from gossipfl.tasks.window_anomalies.predictor import WindowPredictor
 
         return WindowPredictor(setup, self.named_targets(setup.manifest))
 
     def stored_state(
-        self, model: TrainedModel, read: Callable[[str], Any], rounds: int
-    ) -> TaskState | None:
+        self, model: "TrainedModel", read: Callable[[str], Any], rounds: int
+    ) -> "TaskState | None":
         from gossipfl.tasks.window_anomalies.predictor import KEPT, Normal
 
         scorer = Normal(model.manifest.schema.inputs, read(KEPT)).scorer(model)

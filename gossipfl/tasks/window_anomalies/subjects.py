@@ -50,7 +50,7 @@ class Subject(ABC):
         features: Float32Array,
         groups: NDArray[Any] | None = None,
         accepted: Sequence[Float32Array] = (),
-    ) -> Scorer | PictureScorer:
+    ) -> "Scorer | PictureScorer":
         """See `fit_profile` and `with_accepted`. Raises TooFewRows."""
 
     @abstractmethod
@@ -68,7 +68,7 @@ class Subject(ABC):
         """All that `describe` can say, in an order that nodes and viewers share."""
 
     @abstractmethod
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         """The code that an export needs for the score. Raises ConfigError."""
 
 
@@ -113,7 +113,7 @@ class SignalWindows(Subject):
     def all_findings(self) -> tuple[str, ...]:
         return tuple(map(self.describe, findings.window_findings(self._extractor)))
 
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         from gossipfl.tasks.window_anomalies.export import score_wrapper
 
         return score_wrapper(model)
@@ -141,7 +141,7 @@ class Pictures(Subject):
         features: Float32Array,
         groups: NDArray[Any] | None = None,
         accepted: Sequence[Float32Array] = (),
-    ) -> PictureScorer:
+    ) -> "PictureScorer":
         from gossipfl.tasks.window_anomalies.pictures import fit_pictures
 
         return fit_pictures(model, features, groups, accepted)
@@ -161,7 +161,7 @@ class Pictures(Subject):
     def all_findings(self) -> tuple[str, ...]:
         return tuple(map(findings.describe_place, range(len(findings.PLACES))))
 
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         raise ConfigError("a model that judges pictures runs only in gossipfl: export a .model")
 
 

@@ -47,13 +47,13 @@ class WindowAnomalies(Task):
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
-        note: Note = lambda _: None,
-    ) -> Assessment:
+        note: "Note" = lambda _: None,
+    ) -> "Assessment":
         from gossipfl.tasks.window_anomalies import evaluation
 
         labelled = evaluation.read_labelled(self.schema, data, given, events, note)
         report = evaluation.evaluate_windows(model, *labelled)
         return evaluation.assess_windows(report, self.schema.noun)
 
-    def wrapper(self, model: UsableModel) -> Wrapper:
+    def wrapper(self, model: UsableModel) -> "Wrapper":
         return self._subject.wrapper(model)

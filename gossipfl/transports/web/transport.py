@@ -40,7 +40,7 @@ class WebTransport(Transport):
             _ = self._client
 
     @cached_property
-    def _client(self) -> WebClient:
+    def _client(self) -> "WebClient":
         from gossipfl.transports.web.client import WebClient
 
         return WebClient(self._authority)

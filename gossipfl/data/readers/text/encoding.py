@@ -55,7 +55,7 @@ class _Start(io.RawIOBase):
     def readable(self) -> bool:
         return True
 
-    def readinto(self, buffer: WriteableBuffer) -> int:
+    def readinto(self, buffer: "WriteableBuffer") -> int:
         count = self._file.readinto(memoryview(buffer)[: self._left])
         self._left -= count
         return count

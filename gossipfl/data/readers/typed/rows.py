@@ -30,7 +30,7 @@ class TypedRows(ABC):
     written_s: float = 0.0
 
     @abstractmethod
-    def cells(self, place: int, rows: int | None = None) -> Cells:
+    def cells(self, place: int, rows: int | None = None) -> "Cells":
         """Those of the column `names[place]`. rows: only this many first ones."""
 
 

@@ -27,7 +27,7 @@ class ModelOutputs:
             return self._model.outputs(readings).astype(np.float64)
 
     @cached_property
-    def _assessor(self) -> RowAssessor | None:
+    def _assessor(self) -> "RowAssessor | None":
         from gossipfl.answers.assessing.in_kernel import RowAssessor  # old files need none
 
         return RowAssessor.of(self._model)

@@ -24,7 +24,7 @@ class SensorLive(Live):
     is_continuous = True
     has_units = False
 
-    def find_targets(self, manifest: Manifest) -> Targets:
+    def find_targets(self, manifest: "Manifest") -> Targets:
         """Its name has the time ahead, because the forecast would pass for the present reading."""
         forecast = manifest.schema.chip_forecast
         assert forecast is not None
@@ -32,7 +32,7 @@ class SensorLive(Live):
             (f"{forecast.sensor} in {forecast.ahead_s / 60:g} min",), units=(forecast.unit,)
         )
 
-    def open_predictor(self, setup: Setup) -> Predictor:
+    def open_predictor(self, setup: "Setup") -> "Predictor":
         from gossipfl.tasks.regression.own_sensor.predictor import SensorPredictor
 
         return SensorPredictor(setup, self.named_targets(setup.manifest))
@@ -54,7 +54,7 @@ class OwnSensor(Regression):
         data: Path | Arrays,
         given: FileFormat,
         events: str | None = None,
-        note: Note = lambda _: None,
+        note: "Note" = lambda _: None,
     ) -> NoReturn:
         refuse("chip forecast", "model commands")
 
