@@ -80,7 +80,7 @@ class Table:
     def targets(self) -> NDArray[Any]:
         schema, examples = self._learnt
         if schema.classes:
-            return np.array(schema.classes)[examples.targets]
+            return np.array(schema.classes)[examples.class_indices]
         return examples.targets[:, 0] if schema.values == 1 else examples.targets
 
     def __repr__(self) -> str:

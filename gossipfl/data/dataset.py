@@ -4,7 +4,7 @@ import hashlib
 import re
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, cast
 
 import attrs
 import numpy as np
@@ -102,6 +102,11 @@ class Dataset:
         """Whether the rows have targets."""
         return self.targets.size > 0
 
+    @property
+    def class_indices(self) -> IndexArray:
+        """i64[n]: the targets. Only for a classification, which is not checked."""
+        return cast(IndexArray, self.targets)
+
     def target_matrix(self, outputs: int) -> Float64Array:
         """f64[n, outputs]: the values, or a 1 for the class."""
         if self.classification:
@@ -122,6 +127,11 @@ class Dataset:
         return attrs.evolve(self, features=features, columns=columns)
 
 
+def joined_targets(parts: Sequence[Dataset]) -> Targets:
+    """The targets of all rows of datasets of the same schema."""
+    return cast(Targets, np.concatenate([part.targets for part in parts]))
+
+
 def joined_rows(first: Dataset, second: Dataset) -> Dataset:
     """All rows of two datasets of the same schema."""
     stamps = None
@@ -130,7 +140,7 @@ def joined_rows(first: Dataset, second: Dataset) -> Dataset:
     return attrs.evolve(
         first,
         features=np.concatenate([first.features, second.features]),
-        targets=np.concatenate([first.targets, second.targets]),
+        targets=joined_targets([first, second]),
         stamps=stamps,
     )
 
@@ -157,7 +167,8 @@ def mixed_rows(
         return None
     places = np.argsort(np.argsort(ages, kind="stable"))
     features = room_for((len(ages), *parts[0].features.shape[1:]), former)
-    targets = np.empty((len(ages), *parts[0].targets.shape[1:]), parts[0].targets.dtype)
+    first = parts[0].targets
+    targets = cast(Targets, np.empty((len(ages), *first.shape[1:]), first.dtype))
     ends = np.cumsum([len(each) for each in chosen])
     for part, rows, own in zip(parts, chosen, np.split(places, ends[:-1]), strict=True):
         targets[own] = part.targets[rows]

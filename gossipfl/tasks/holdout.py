@@ -1,7 +1,7 @@
 """Holds back the later rows of a device, and scores models on them."""
 
 from functools import partial
-from typing import ClassVar, Final, Self
+from typing import ClassVar, Final, Self, cast
 
 import numpy as np
 from attrs import evolve, field, frozen
@@ -143,7 +143,8 @@ class Holdout:
     def fixed_losses(self, known: Targets, loss: str | None) -> Float64Array:
         """`losses` for always answering the usual class or value of these targets."""
         if self.later.classification:
-            return np.asarray(self.later.targets != np.bincount(known).argmax(), np.float64)
+            counts = np.bincount(cast(IndexArray, known))
+            return np.asarray(self.later.targets != counts.argmax(), np.float64)
         usual = known.mean(0, dtype=np.float64) - (0.5 if loss == "binary" else 0)
         return self.losses_of(np.tile(usual, (len(self.later), 1)), loss)
 

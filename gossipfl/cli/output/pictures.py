@@ -62,7 +62,7 @@ def cells(shares: Shares, classes: tuple[str, ...]) -> list[Text]:
     """A table of nodes and classes. The shade of a cell shows the node's share of the class."""
     if not classes:
         return []
-    counts = [np.bincount(part.targets, minlength=len(classes)) for part in shares.parts]
+    counts = [np.bincount(part.class_indices, minlength=len(classes)) for part in shares.parts]
     grid = np.array(counts) / np.maximum(np.sum(counts, axis=0), 1)
     columns = "".join(f"{_mark(label)} " for label in range(len(classes)))
     lines = [Text(""), Text(f"{'':9}{columns}")]

@@ -15,7 +15,7 @@ from gossipfl.common.arrays import IndexArray
 from gossipfl.common.paths import natural_order
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import Timeline
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, joined_targets
 from gossipfl.data.datasets.groups import read_groups
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt
@@ -146,7 +146,7 @@ def joined_devices(parts: Sequence[Dataset]) -> tuple[Dataset, IndexArray]:
     rows = attrs.evolve(
         parts[0],
         features=np.concatenate([part.features for part in parts]),
-        targets=np.concatenate([part.targets for part in parts]),
+        targets=joined_targets(parts),
         recordings=np.concatenate(recordings) if len(recordings) == len(parts) else None,
         groups=None,
         spans=np.concatenate(spans) if len(spans) == len(parts) else None,

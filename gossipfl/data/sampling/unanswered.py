@@ -7,7 +7,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, joined_targets
 
 # Bytes of the rows that wait to be answered. Of more rows, an evenly spread sample waits.
 UNANSWERED_BYTES: Final = 2**20
@@ -45,7 +45,7 @@ class Unanswered:
         rows = attrs.evolve(
             first,
             features=np.concatenate([part.features for part in self._parts]),
-            targets=np.concatenate([part.targets for part in self._parts]),
+            targets=joined_targets(self._parts),
             stamps=np.concatenate([part.stamps for part in self._parts if part.stamps is not None]),
         )
         return rows.take(_spread(np.arange(len(rows)), _most(first)))

@@ -74,8 +74,8 @@ def _reveals_class(holdouts: Sequence[Holdout], places: range) -> bool:
     mistakes = 0
     fixed_mistakes = 0
     for holdout in holdouts:
-        known = holdout.earlier.targets
-        truth = holdout.later.targets
+        known = holdout.earlier.class_indices
+        truth = holdout.later.class_indices
         votes = np.eye(len(holdout.schema.classes))[known]
         mistakes += int((_look_up(holdout, places, votes).argmax(axis=1) != truth).sum())
         fixed_mistakes += len(truth) - int(np.bincount(truth).max())

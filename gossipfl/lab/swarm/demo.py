@@ -20,7 +20,7 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data import datasets
-from gossipfl.data.dataset import Dataset
+from gossipfl.data.dataset import Dataset, joined_targets
 from gossipfl.errors import ConfigError, GossipFLError, PeerError
 from gossipfl.exports.sizes import exported_bytes
 from gossipfl.fleet.status import EngineStatus
@@ -218,7 +218,7 @@ def join(parts: list[Dataset]) -> Dataset:
     return attrs.evolve(
         parts[0],
         features=np.concatenate([part.features for part in parts]),
-        targets=np.concatenate([part.targets for part in parts]),
+        targets=joined_targets(parts),
         source=", ".join(part.source for part in parts),
     )
 

@@ -7,9 +7,10 @@ from typing import Final
 
 import numpy as np
 from attrs import evolve
+from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, squared_distances
-from gossipfl.data.dataset import Dataset, mixed_rows
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask, squared_distances
+from gossipfl.data.dataset import Dataset, Targets, mixed_rows
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.constants import rounding_step
 from gossipfl.learning.rehearsal.grouping import sample_places
@@ -48,9 +49,9 @@ class Coverage:
         self.count = sum(map(len, parts))
         self.class_counts = np.zeros(len(schema.classes), np.int64)
         for rows in parts if schema.classes else ():
-            self.class_counts += np.bincount(rows.targets, minlength=len(schema.classes))
-        self.lowest: Float32Array = np.min([rows.features.min(0) for rows in parts], axis=0)
-        self.highest: Float32Array = np.max([rows.features.max(0) for rows in parts], axis=0)
+            self.class_counts += np.bincount(rows.class_indices, minlength=len(schema.classes))
+        self.lowest: Float32Array = np.array([rows.features.min(0) for rows in parts]).min(0)
+        self.highest: Float32Array = np.array([rows.features.max(0) for rows in parts]).max(0)
         self._deviation: Float64Array = sample.features.std(0, dtype=np.float64)
         self.tolerance: Float64Array = TOLERANCE * self._deviation
 
@@ -121,7 +122,7 @@ class Coverage:
     @cached_property
     def _class_moments(self) -> dict[int, Float64Array]:
         sample = self.sample
-        labels = np.flatnonzero(np.bincount(sample.targets) >= ROWS_MIN).tolist()
+        labels = np.flatnonzero(np.bincount(sample.class_indices) >= ROWS_MIN).tolist()
         return {label: _moments(sample.features[sample.targets == label]) for label in labels}
 
     def is_among_own(self, drawn: Float32Array) -> Mask:
@@ -152,7 +153,7 @@ def are_inside(summary: Summary, features: Float32Array, blur: Float64Array) -> 
 
 
 def _is_beyond(
-    level: Float32Array, values: Float32Array | IndexArray, margin: Float64Array | float = 0.0
+    level: Float32Array, values: Targets, margin: NDArray[np.floating] | float = 0.0
 ) -> bool:
     return bool(((level < values.min(0) - margin) | (level > values.max(0) + margin)).any())
 

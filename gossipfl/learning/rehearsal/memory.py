@@ -165,7 +165,7 @@ class Memory:
         rows = log.parts[0]
         counts = {NO_CLASS: len(log.teaching)}
         if rows.classification:
-            counts |= enumerate(np.bincount(rows.targets[log.teaching]).tolist())
+            counts |= enumerate(np.bincount(rows.class_indices[log.teaching]).tolist())
         counts[EXTREME] = len(find_extreme(rows, log.teaching, self.present))
         return Counter({key: count for key, count in counts.items() if count >= ROWS_MIN})
 
