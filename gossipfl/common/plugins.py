@@ -106,10 +106,9 @@ class Registry[T]:
 
     def find(self, name: str) -> type[T]:
         """The class of a NAME or a PACKAGE/NAME. Raises PluginError."""
-        found: type[T]
         if name in self.built_in:
-            found = resolve_name(self.built_in[name])
-            return found
+            built_in: type[T] = resolve_name(self.built_in[name])
+            return built_in
         package, entry = self._entry(name)
         what = f"the {self.kind} {entry.name!r} of the package {package}"
         try:

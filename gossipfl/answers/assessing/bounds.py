@@ -59,7 +59,8 @@ def find_bounds(parts: Sequence[Ends]) -> Float32Array:
     ends = _OUTWARDS * np.max([_OUTWARDS * part.values for part in parts], axis=0)
     piled = np.sum([np.where(part.values == ends, part.piled, 0) for part in parts], axis=0)
     needed = max(ROWS_MIN, SHARE_MIN * sum(part.rows for part in parts))
-    return np.where(piled >= needed, ends, _OUTWARDS * UNLIMITED).astype(np.float32)
+    bounds: Float32Array = np.where(piled >= needed, ends, _OUTWARDS * UNLIMITED).astype(np.float32)
+    return bounds
 
 
 def crowd_at_zero(values: Float32Array | Float64Array) -> Mask:

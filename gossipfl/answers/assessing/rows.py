@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.answers.measured.experience import BACKGROUND_ROWS
 from gossipfl.common.arrays import Float32Array, Float64Array
@@ -79,7 +80,7 @@ def make_background(schema: Schema, rows: Float64Array) -> Float32Array:
     background = np.empty((BACKGROUND_ROWS, schema.width), np.float32)
     for rule, places in zip(schema.rules, schema.places, strict=True):
         lane = rows[:, places.start : places.stop]
-        keys = lane[:, 0]
+        keys: NDArray[np.floating | np.integer] = lane[:, 0]
         if rule.kind == "category":
             keys = lane.argmax(1)
         elif rule.kind == "clock":

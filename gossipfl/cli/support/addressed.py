@@ -189,7 +189,7 @@ def listening() -> "Listening | None":
     from gossipfl.sources.on_demand import ROW_S, Listening
 
     # Resampling with --every needs rows that are at least as frequent.
-    step = {"row_s": every} if isinstance(every, float) and every < ROW_S else {}
+    step: dict[str, Any] = {"row_s": every} if isinstance(every, float) and every < ROW_S else {}
     given = given | {"missing": missing_pairs(context.params.get("missing") or ())}
     return Listening(**step | {key: value for key, value in given.items() if key != "path"})
 

@@ -63,7 +63,7 @@ def _withdraw_cancelled(
 
     A result with another value stays, because it can be that of a repeated test.
     """
-    requests = []
+    requests: list[Document] = []
     for model, reading in readings:
         for line in reading.withdrawn:
             request = _address(model, machine) | {"time": line.since_s, "withdraw": True}

@@ -133,7 +133,7 @@ def _words(name: str) -> set[str]:
 
 def _lies_within(values: Seconds, low: float, high: float) -> bool:
     present = values[np.isfinite(values)]
-    return bool(present.size) and low <= present.min() and present.max() < high
+    return bool(present.size and low <= present.min() and present.max() < high)
 
 
 def _since_1970(values: Seconds) -> Seconds | None:

@@ -84,7 +84,8 @@ def _with_days(times: Times, ends: Mask) -> Times:
     if (steps < 0).sum() > 2 * falls.sum():  # not sorted at all
         return times
     days = np.where(falls, np.ceil(-steps / DAY_S), 0.0)
-    return times + DAY_S * np.concatenate([[0.0], np.cumsum(days)])
+    elapsed_days: Times = np.concatenate([[0.0], np.cumsum(days)])
+    return times + DAY_S * elapsed_days
 
 
 def _without_changes(times: Times) -> Times:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.pictures.onnx_writer import FLOAT, Shape, Writer, integers
@@ -84,7 +85,8 @@ class _Layers:
     def _convolve(self, x: str, name: str, norm: str = "", stride: int = 1) -> str:
         """norm: the batch normalisation that follows, which is folded into the weights."""
         weights = self._weights
-        kernel = weights[f"{name}.weight"]
+        kernel: NDArray[np.floating] = weights[f"{name}.weight"]
+        bias: NDArray[np.floating]
         if norm:
             scale = weights[f"{norm}.weight"] / np.sqrt(weights[f"{norm}.running_var"] + EPSILON)
             bias = weights[f"{norm}.bias"] - weights[f"{norm}.running_mean"] * scale

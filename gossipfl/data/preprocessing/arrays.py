@@ -2,12 +2,13 @@
 
 import math
 from collections import Counter
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.arrays import IndexArray
 from gossipfl.common.listing import count_of
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.dataset import Dataset
@@ -158,7 +159,8 @@ def as_windows(arrays: Arrays, schema: Schema) -> Arrays:
     lasts = firsts + windowing.rows - 1
     if windowing.label == "majority" and targets.size:
         _, places, codes = np.unique(targets.ravel(), return_index=True, return_inverse=True)
-        lasts = places[windowing.labels(codes, np.ones(len(codes), np.bool_), firsts)[0]]
+        majorities, _ = windowing.labels(codes, np.ones(len(codes), np.bool_), firsts)
+        lasts = places[cast(IndexArray, majorities)]
     rows = arrays.examples.reshape(len(targets), -1)
     windows = np.lib.stride_tricks.sliding_window_view(rows, windowing.length, axis=0)[firsts]
     return attrs.evolve(arrays.take(lasts), examples=windows.transpose(0, 2, 1))

@@ -33,7 +33,7 @@ def keys_of(readings: Float32Array, targets: Float64Array) -> Keys:
     """u64[n]: equal for rows with the same readings and targets."""
     cells = np.concatenate([readings, targets], 1, dtype=np.float32).view(np.uint32)
     columns = np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
-    keys: Keys = mixed(cells + columns).sum(1)
+    keys: Keys = mixed(cells + columns).sum(1, dtype=np.uint64)
     return keys
 
 

@@ -160,7 +160,7 @@ def _stretches(column: Column) -> int:
 def _is_like_labels(column: Column) -> bool:
     is_whole = column.kind != "times" and not np.nansum(column.values % 1)
     is_few = is_whole and column.missing.mean() < 0.9 and len(np.unique(column.values)) <= 64
-    return is_few and 1 < _stretches(column) <= len(column) / (2 * ROWS_MIN)
+    return bool(is_few) and 1 < _stretches(column) <= len(column) / (2 * ROWS_MIN)
 
 
 def _with_blank_lines(path: Path) -> bytes:

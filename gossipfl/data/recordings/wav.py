@@ -6,6 +6,7 @@ from typing import Final, Literal
 
 import attrs
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.windows import RATE_MAX_HZ
@@ -66,7 +67,9 @@ class SampleFormat:
         """
         size = self.sample_bytes
         order = ">" if self.is_big_endian else "<"
-        raw = np.frombuffer(data, np.uint8, len(data) - len(data) % self.row_bytes)
+        raw: NDArray[np.uint8] = np.frombuffer(
+            data, np.uint8, len(data) - len(data) % self.row_bytes
+        )
         if size == 1:
             samples = _byte_values(self.encoding)[raw]
         elif self.encoding == "float":
@@ -183,4 +186,5 @@ def _byte_values(encoding: Encoding) -> Float32Array:
         size = ((8 * step + 132) << power) - 132
     else:
         size = np.where(power, (8 * step + 132) << power, 16 * step + 8)
-    return (np.where(codes & 128, size, -size) / 32768).astype(np.float32)
+    samples: Float32Array = (np.where(codes & 128, size, -size) / 32768).astype(np.float32)
+    return samples

@@ -206,7 +206,7 @@ def _runs_down(values: NDArray[np.floating]) -> bool:
     """Whether readings mostly fall, as in a tank. Amounts fall as often as they rise."""
     lag = 1 + len(values) // ROWS_UNNAMED  # so that the fall exceeds the noise
     changes = values[lag:] - values[:-lag]
-    return bool((changes < 0).sum() >= max(RISES_UNNAMED, FALLS_APART * (changes > 0).sum()))
+    return bool((changes < 0).sum() >= max(RISES_UNNAMED, FALLS_APART * int((changes > 0).sum())))
 
 
 def _are_daily(times: Float64Array) -> bool:

@@ -103,6 +103,6 @@ def _are_unlike(table: Table, places: NDArray[np.int64], target: Column) -> bool
             if len(known := values[own == place]):
                 low, high = np.quantile(known, RANGE)
                 is_outside &= (others < low) | (others > high)
-        if min(len(others), (own >= 0).sum()) >= ROWS_MIN and is_outside.mean() > 0.5:
+        if min(len(others), int((own >= 0).sum())) >= ROWS_MIN and is_outside.mean() > 0.5:
             return True
     return False

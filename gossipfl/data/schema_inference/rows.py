@@ -50,7 +50,7 @@ def likeness(examples: Float32Array) -> float:
     if width < ROWS_USUAL or not len(examples):
         return 0.0
     rows = np.nan_to_num(examples[spread_over(len(examples), 64)].astype(np.float64))
-    has_bytes = (rows.min(), rows.max()) == (0, 255)
+    has_bytes = rows.min() == 0 and rows.max() == 255
     rows -= rows.mean(1, keepdims=True)
 
     def alike(apart: int) -> float:

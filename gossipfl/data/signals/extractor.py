@@ -11,7 +11,7 @@ and a billion times its usual size, rounding decides some shares above limits.
 import math
 from collections.abc import Iterable
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, Literal, cast
 
 import attrs
 import numpy as np
@@ -109,7 +109,9 @@ class FeatureExtractor:
         if not is_whole or not np.isfinite(np.frombuffer(self.limits, "<f2")).all():
             raise ConfigError(f"the feature extractor needs {math.prod(shape)} finite limits")
         limits = np.frombuffer(self.limits, "<f2").astype(np.float32).reshape(shape)
-        units = SOFTNESS * (np.abs(limits).mean(2, keepdims=True) + np.float32(1e-3))
+        sizes = np.abs(limits).mean(2, keepdims=True) + np.float32(1e-3)
+        # NumPy's stubs take a Python float for float64.
+        units = cast(Float32Array, SOFTNESS * sizes)
         weights = plan.patterns.weights / units[..., None]
         patterns = attrs.evolve(plan.patterns, weights=weights, limits=limits / units)
         return attrs.evolve(plan, patterns=patterns)

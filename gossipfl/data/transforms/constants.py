@@ -31,7 +31,7 @@ def rounding_step(readings: Float64Array) -> Float64Array:
 def only_jitters(readings: Float64Array) -> bool:
     """Whether there are readings, and they count as constant. NaN is a missing one."""
     known = readings[~np.isnan(readings)]
-    return bool(known.size and is_constant(known.mean(), known.std()))
+    return bool(known.size and is_constant(np.array(known.mean()), np.array(known.std())))
 
 
 def public_scale(mean: float, deviation: float, *, is_coordinate: bool) -> tuple[float, float]:

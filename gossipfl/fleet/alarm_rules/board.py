@@ -367,7 +367,8 @@ class Board:
         for device, text, values in stored:
             known = {name: values[name] for name in _FIELDS if name in values}
             place = places.get((text, values.get("is_predicted")), values.get("place", 0))
-            self._states[device, text, place] = State(**known | {"arrived_s": now_s})
+            known["arrived_s"] = now_s
+            self._states[device, text, place] = State(**known)
             if "record" in values:
                 self._records[device, text] = restore_record(values["record"])
         return self._drop_unruled()

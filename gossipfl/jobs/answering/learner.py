@@ -182,6 +182,7 @@ class OwnLearner:
         def test() -> list[Claim]:
             return [claim for claim in claims if claim.is_learnt(spec, model.outputs, alone)]
 
-        self._known = await self._context.run_blocking(test)
+        known: list[Claim] = await self._context.run_blocking(test)
+        self._known = known
         self._tested = base, claims
-        return self._known
+        return known

@@ -90,7 +90,7 @@ class Head:
 
 def _precision(values: Float32Array, is_used: Mask) -> Float64Array:
     """See `fit_logistic`. The prior of the offsets holds at the mean of the used values."""
-    shares = is_used / max(1, is_used.sum())
+    shares = is_used / max(1, int(is_used.sum()))
     middle = np.append(shares.astype(np.float32) @ values, 1.0)
     of_weights = np.diag(np.append(np.full(values.shape[1], WEIGHT_PENALTY), 0.0))
     return np.asarray(of_weights + OFFSET_PENALTY * np.outer(middle, middle))

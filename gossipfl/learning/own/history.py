@@ -81,7 +81,7 @@ class History:
     @cached_property
     def weights(self) -> Float64Array:
         """f64[n]: what each row counts, from 0 to 1."""
-        return np.where(self.is_old, min(1.0, self.old_rows / max(1, self.is_old.sum())), 1.0)
+        return np.where(self.is_old, min(1.0, self.old_rows / max(1, int(self.is_old.sum()))), 1.0)
 
     @cached_property
     def targets(self) -> Float32Array:

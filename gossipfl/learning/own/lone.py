@@ -7,7 +7,7 @@ own scale. That change is linear, so their first and last layers can take it ove
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Final, Self
+from typing import Final, Self, cast
 
 import attrs
 import numpy as np
@@ -155,7 +155,7 @@ class Frame:
         return cls(
             spec=with_layers(spec, perceptron((UNITS,))),
             means=rows.features.mean(0),
-            factors=factors,
+            factors=cast(Float32Array, factors),  # NumPy's stubs take a Python float for float64
             levels=levels,
             deviations=deviations,
         )

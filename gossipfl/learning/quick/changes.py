@@ -164,6 +164,6 @@ def _prior_of(count: int) -> Float32Array:
             start = first + (first > 0)
             end = last + 1 + (last == inner - 1)
             prior[start, end] = ENDS if has_end or first == last else 1
-    prior *= (1 - WHOLE) / max(prior.sum(), 1)
+    prior *= (1 - WHOLE) / np.maximum(prior.sum(), 1)
     prior[0, count - 1] = WHOLE
     return prior

@@ -64,4 +64,5 @@ def _decode(content: bytes) -> Book:
     plain: dict[str, Any] = msgpack.unpackb(body, use_list=False)
     entries = tuple(Entry(**each | {"label": Label(**each["label"])}) for each in plain["entries"])
     taken_back = tuple(Label(**each) for each in plain["taken_back"])
-    return Book(**plain | {"entries": entries, "taken_back": taken_back})
+    fields: dict[str, Any] = plain | {"entries": entries, "taken_back": taken_back}
+    return Book(**fields)

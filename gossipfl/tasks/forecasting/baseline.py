@@ -193,7 +193,7 @@ class _Trials:
         fading = TRIAL_FADING ** np.arange(TRIAL_DAYS)
         products = np.tensordot(fading, np.stack([sums for sums, _ in self._days.values()]), 1)
         days = float(fading @ [count for _, count in self._days.values()])
-        first = np.array(SOLAR_WEIGHTS if is_solar else LOAD_WEIGHTS)
+        first: Float64Array = np.array(SOLAR_WEIGHTS if is_solar else LOAD_WEIGHTS)
         if not products[-1, -1]:
             return first * (not days)  # the seasonal baseline was never wrong, or never tried
         # The noise is what the best weights leave, and at first the seasonal baseline's error.

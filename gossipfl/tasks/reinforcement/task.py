@@ -102,6 +102,7 @@ class Practice:
             )
         layers = spec.model.layers if spec.model else None
         usual = perceptron(() if spec.linear else spec.hidden or q.HIDDEN)
+        agreed: dict[str, Any] = {"keep_ratio": q.KEEP_RATIO} | cluster.agreed()
         return Manifest(
             cluster=name,
             schema=schema,
@@ -109,7 +110,7 @@ class Practice:
             layers=usual if layers is None else layers,
             training=TrainingSettings(**q.TRAINING | spec.chosen(options_of(TrainingFields))),
             seed=spec.seed,
-            **{"keep_ratio": q.KEEP_RATIO} | cluster.agreed(),
+            **agreed,
         )
 
     def learner(self, manifest: Manifest, context: Any, seed: int) -> Learner:

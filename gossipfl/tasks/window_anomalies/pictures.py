@@ -7,7 +7,7 @@ whole picture (Rippel et al. 2020). That of the three most unusual patches finds
 
 import math
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import attrs
 import msgpack
@@ -201,4 +201,4 @@ def _measure(pictures: Float32Array) -> PictureProfile:
 def _main_axes(points: Float32Array) -> tuple[Float32Array, Float32Array]:
     """The variances f32[k] of centred points, the largest first, and their axes f32[k, d]."""
     _, sizes, axes = np.linalg.svd(points, full_matrices=False)
-    return np.square(sizes) / len(points), axes
+    return cast(Float32Array, np.square(sizes) / len(points)), axes

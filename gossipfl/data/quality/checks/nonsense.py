@@ -93,7 +93,7 @@ class Nonsense:
     def is_broken(self) -> bool:
         """Whether the newest labels are nonsense."""
         rows = self.rows
-        return rows is not None and rows[-RECENT:].sum() >= WILD_MIN and bool(rows[-MENDED:].any())
+        return rows is not None and bool(rows[-RECENT:].sum() >= WILD_MIN and rows[-MENDED:].any())
 
     @property
     def is_unrelated(self) -> bool:

@@ -5,6 +5,7 @@ and only the length of a payload is computed.
 """
 
 from itertools import chain
+from typing import Any
 
 import numpy as np
 from attrs import frozen
@@ -70,10 +71,11 @@ class Mail:
         """Double the room. No message may be unused."""
         before = len(self.sides[0])
         added = before or FIRST_MESSAGES
-        numbers, indices, values = (
+        grown: list[NDArray[Any]] = [
             np.concatenate([each, np.zeros((added, each.shape[1]), each.dtype)])
             for each in self.sides
-        )
+        ]
+        numbers, indices, values = grown
         numbers[before:, c.NEXT] = np.arange(before + 1, before + added + 1)
         self.sides = numbers, indices, values
         self._state[c.FREE] = before

@@ -41,7 +41,7 @@ def find_rare(spec: Sequential, targets: Float32Array) -> Mask:
         return np.asarray(np.minimum(shares, 1 - shares) < RARE)
     counts = np.bincount(targets[:, 0].astype(np.int64), minlength=spec.outputs)
     # Among hundreds of classes, all have a small share.
-    return np.asarray(counts < RARE * min(len(targets), 10 * counts.max()))
+    return np.asarray(counts < RARE * min(len(targets), 10 * int(counts.max())))
 
 
 def raise_small_classes(classes: IndexArray, weights: Float64Array) -> Float64Array:

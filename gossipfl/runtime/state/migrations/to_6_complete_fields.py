@@ -69,7 +69,8 @@ def _anomalies(value: Any) -> Any:
 
 
 def _events(value: Any) -> tuple[Any, ...]:
-    newest_s, events, reviews = (*value, 0)[:3]
+    padded: tuple[Any, ...] = (*value, 0)
+    newest_s, events, reviews = padded[:3]
     defaults = (*_EVENT_DEFAULTS.values(),)
     completed = tuple((*event, *defaults[len(event) - _EVENT_FIELDS :]) for event in events)
     return newest_s, completed, reviews

@@ -5,6 +5,7 @@ from itertools import product
 from typing import ClassVar, Final
 
 import numpy as np
+from numpy.typing import NDArray
 
 from gossipfl.common.addresses import Address
 from gossipfl.common.arrays import Float32Array
@@ -57,7 +58,7 @@ class Scene:
         }
 
 
-def _features(zones: Float32Array) -> Float32Array:
+def _features(zones: NDArray[np.floating]) -> Float32Array:
     """f32[zones, features]: the means of the network's maps for the contrast of each zone.
 
     Each zone is a picture of its own, because the network's attention mixes all parts of its input.

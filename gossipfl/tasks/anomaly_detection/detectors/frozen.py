@@ -136,7 +136,7 @@ def _rounding_steps(values: Float32Array) -> Float64Array:
     # A constant column has no gaps. It gets steps that no reading reaches, and that fit a float32.
     resolution = float(gaps.min(initial=1 / COARSER * UNLIMITED**0.5))
     # In float32 a resolution such as 0.1 can be slightly too large. That must not add a power.
-    power = np.ceil(np.log10(COARSER * resolution) - 0.01)
+    power: float = np.ceil(np.log10(COARSER * resolution) - 0.01)
     power = max(power, -30)  # float32 holds the step
     steps: Float64Array = 10.0 ** (power + np.arange(ROUNDINGS))
     return steps

@@ -142,7 +142,7 @@ class Relations:
 
     def _needed(self, rows: Observed) -> Float64Array:
         """f64[TESTS, c]: limits for these few rows, which stand for an event that can last."""
-        sizes = np.abs(self.residuals(rows.readings)).max(axis=0, initial=0)
+        sizes: Float64Array = np.abs(self.residuals(rows.readings)).max(axis=0, initial=0)
         return np.repeat(sizes, 2, axis=0) / ACCEPTED_SCORE
 
     def _sizes(self, readings: Float32Array) -> list[Float64Array]:

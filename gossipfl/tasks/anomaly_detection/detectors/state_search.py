@@ -457,7 +457,8 @@ def _typical_offsets(
     is_complete = ~np.isnan(values).any(axis=1)
     choices = (is_inlier & is_complete, is_inlier)
     is_kept = next((flags for flags in choices if flags.mean() >= 0.25), np.ones_like(is_inlier))
-    return offsets[is_kept]
+    kept: Float64Array = offsets[is_kept]
+    return kept
 
 
 def _with_limits(
