@@ -209,7 +209,6 @@ nav:
   - Measurements:
       - measurements/README.md
       - measurements/fleets.md
-      - measurements/compare.md
       - measurements/own-models.md
       - measurements/rehearsal.md
       - measurements/calls.md

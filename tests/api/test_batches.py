@@ -62,7 +62,7 @@ def test_durations_and_times_of_day_are_seconds_and_dates_are_texts():
         dt.time(1, 0, 5),
         dt.date(2027, 1, 2),
     ]
-    assert as_json([*row, np.datetime64("NaT")]) == [120, 1, 3605, "2027-01-02", None]
+    assert as_json([*row, np.datetime64("NaT", "s")]) == [120, 1, 3605, "2027-01-02", None]
 
 
 def test_an_index_of_times_is_the_time_of_each_row():

@@ -94,7 +94,7 @@ def test_a_call_that_would_fail_is_named():
         """Takes a, b and c in another order than before."""
 
     assert refused("a, c, b=, *, d", function) is None
-    assert refused("a, b, c", function) == "missing a required argument: 'd'"
+    assert refused("a, b, c", function) == "missing a required keyword-only argument: 'd'"
     assert refused("a, b, c, *, d", function) == "the order of c, b is another"
     assert refused("a, c, *, d, e=", function) == "got an unexpected keyword argument 'e'"
 

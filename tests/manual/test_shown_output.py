@@ -43,7 +43,17 @@ NOT_PRODUCED: Final = {
 # The first words of indented blocks, which have only commands.
 PROGRAMS: Final = {
     "./scripts/demo",
-    *("gossipfl", "pip", "python", "python3", "micropython", "flwr", "arecord", "kubectl"),
+    *(
+        "gossipfl",
+        "pip",
+        "python",
+        "python3",
+        "python3.14",
+        "micropython",
+        "flwr",
+        "arecord",
+        "kubectl",
+    ),
     *("cd", "chmod", "curl", "export", "git", "mkdir", "podman", "scp", "sudo", "watch"),
     *("./scripts/firmware", "./scripts/setup", "scripts/wheel"),
 }

@@ -5,7 +5,7 @@ import os
 import subprocess
 from pathlib import Path
 from typing import Any
-from urllib.error import URLError
+from urllib.error import HTTPError, URLError
 from urllib.parse import quote
 from urllib.request import Request, urlopen
 
@@ -25,6 +25,9 @@ def find_broker() -> dict[str, Any] | None:
     try:
         with urlopen(request, timeout=TIMEOUT_S) as answer:
             found = json.load(answer)["data"]
+    except HTTPError as error:
+        error.close()
+        return None
     except URLError, ValueError, KeyError:
         return None
     return found if isinstance(found, dict) and found.get("host") else None

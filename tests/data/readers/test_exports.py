@@ -13,7 +13,8 @@ from gossipfl.data.windows import Windowing
 from gossipfl.tasks.reading import propose_schema
 from gossipfl.tasks.registry import task_of
 
-DAYS = np.datetime64("2026-01-01") + np.arange(60)
+DAY = np.timedelta64(1, "D")
+DAYS = np.datetime64("2026-01-01") + DAY * np.arange(60)
 WINDOWS = Windowing(length=4, stride=1, horizon=1)
 
 
@@ -30,15 +31,15 @@ def test_daily_files_that_begin_on_1_january_show_the_order_of_their_dates(tmp_p
 
 
 def test_rows_that_sum_a_month_or_all_are_no_readings(tmp_path):
-    rows = [f"{day},{day + 1},{5 + row % 3 / 2}" for row, day in enumerate(DAYS)]
+    rows = [f"{day},{day + DAY},{5 + row % 3 / 2}" for row, day in enumerate(DAYS)]
     rows.insert(31, "2026-01-01,2026-02-01,170")
-    path = write(tmp_path / "year.csv", "from,to,kWh", *rows, f"{DAYS[0]},{DAYS[-1] + 1},330")
+    path = write(tmp_path / "year.csv", "from,to,kWh", *rows, f"{DAYS[0]},{DAYS[-1] + DAY},330")
     table = open_file(path)
     assert (len(table), table.find("kWh").values.max()) == (60, 6)
 
 
 def test_a_month_in_one_row_before_daily_ones_is_a_reading(tmp_path):
-    rows = [f"{day},{day + 1},5" for day in DAYS]
+    rows = [f"{day},{day + DAY},5" for day in DAYS]
     path = write(tmp_path / "year.csv", "from,to,kWh", "2025-12-01,2026-01-01,150", *rows)
     assert len(open_file(path)) == 61
 

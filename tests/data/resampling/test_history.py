@@ -19,7 +19,10 @@ NOISE = np.random.default_rng(0).uniform(0.9, 1.1, 30 * 24)
 
 
 def write(path, header, rows, zone="Z"):
-    lines = (",".join([f"{START + round(60 * at)}{zone}", *map(str, cells)]) for at, *cells in rows)
+    lines = (
+        ",".join([f"{START + np.timedelta64(round(60 * at), 'm')}{zone}", *map(str, cells)])
+        for at, *cells in rows
+    )
     path.write_text("\n".join([header, *lines]) + "\n")
     return path
 

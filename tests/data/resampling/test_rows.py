@@ -19,7 +19,10 @@ WINDOWS = Windowing(length=10, stride=1, horizon=1)
 
 
 def write(path, header, rows, zone=""):
-    lines = (",".join([f"{MONDAY + int(at)}{zone}", *map(str, cells)]) for at, *cells in rows)
+    lines = (
+        ",".join([f"{MONDAY + np.timedelta64(int(at), 's')}{zone}", *map(str, cells)])
+        for at, *cells in rows
+    )
     path.write_text("\n".join([header, *lines]) + "\n")
     return path
 
@@ -155,7 +158,10 @@ def test_a_growing_file_of_a_faster_logger_gives_the_same_examples(tmp_path, sch
 def test_a_table_from_home_assistant_can_have_the_energy_of_each_day(tmp_path, run):
     rows = [(900 * row, "sensor.today", row % 96 / 8) for row in range(96 * 5 + 1)]
     rows += [(86_400 * day - 1, "sensor.today", 12) for day in range(1, 6)]
-    lines = (f"{name},{value},{MONDAY + at}.000Z" for at, name, value in sorted(rows))
+    lines = (
+        f"{name},{value},{MONDAY + np.timedelta64(at, 's')}.000Z"
+        for at, name, value in sorted(rows)
+    )
     (tmp_path / "history.csv").write_text("\n".join(["entity_id,state,last_changed", *lines]))
     command = (
         "data",

@@ -354,7 +354,7 @@ def test_objects_get_the_form_that_their_json_has():
     document = {
         1: (np.float32(0.1), np.float64(2), np.int8(3), np.True_, np.arange(2), np.str_("a")),
         None: [HTTPStatus.OK, HTTPMethod.GET, UUID(int=5), Decimal("1.5"), timedelta(1)],
-        HTTPMethod.PUT: {2.5: date.min, True: np.datetime64("NaT")},
+        HTTPMethod.PUT: {2.5: date.min, True: np.datetime64("NaT", "s")},
     }
     assert repr(as_json(document)) == repr(json.loads(encode(document)))
     for wrong in object(), {(1, 2): 3}, {"t": 10**5000}:

@@ -135,7 +135,7 @@ def test_a_replay_warns_of_readings_that_the_forecast_does_not_suit(
     tmp_path: Path, name: str, period: int, words: str
 ) -> None:
     start, log = np.datetime64("2026-01-05T00:00:00"), tmp_path / "log.csv"
-    lines = (f"{start + 900 * row},{7 * row % period}\n" for row in range(700))
+    lines = (f"{start + np.timedelta64(900 * row, 's')},{7 * row % period}\n" for row in range(700))
     log.write_text(f"time,{name}\n" + "".join(lines))
     (warning,) = read_replay(log, name).warnings
     assert words in warning

@@ -169,9 +169,9 @@ def test_a_gateway_counts_as_a_copy_after_a_power_cut_until_its_counter_is_known
     register = Register(tmp_path / "gateway")
     admitted(register, operator, "lamp")
     home = register.place("lamp").home
-    store, _, _ = open_store(home.database, MANIFEST.id)
-    store.outlast_power_cuts()
-    store.write([stamp(home)])
+    before, _, _ = open_store(home.database, MANIFEST.id)
+    before.outlast_power_cuts()
+    before.write([stamp(home)])
     (home.path / "working").unlink()  # what was in memory is lost
     after, saved, _ = open_store(home.database, MANIFEST.id)
     assert not is_copy(home, saved)
@@ -183,6 +183,7 @@ def test_a_gateway_counts_as_a_copy_after_a_power_cut_until_its_counter_is_known
     store.write([stamp(home)])
     store.close()
     assert not is_copied(register.place("lamp"))
+    before.close()
 
 
 def test_a_transfer_file_is_accepted_once(tmp_path: Path, operator: Operator) -> None:

@@ -3,6 +3,7 @@
 import os
 import sqlite3
 import tempfile
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -90,8 +91,9 @@ def test_all_items_are_loaded_with_the_same_bits(items):
 @settings(max_examples=30)
 @given(histories(), st.randoms(use_true_random=False))
 def test_batches_equal_single_items_and_can_be_repeated(items, randomly):
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         store = Store(Path(folder) / "state.db", MANIFEST_ID)
+        stack.callback(store.close)  # Hypothesis can end an example at any random choice
         rest = list(items)
         while rest:
             count = randomly.randint(1, len(rest))
@@ -99,7 +101,6 @@ def test_batches_equal_single_items_and_can_be_repeated(items, randomly):
                 store.write(rest[:count])
             rest = rest[count:]
         assert comparable(store.load()) == comparable(expected(items))
-        store.close()
 
 
 def test_rows_are_deleted_when_model_and_links_contain_them(path):

@@ -147,7 +147,8 @@ def test_a_database_that_changed_since_the_crash_is_not_overwritten(path):
     other = Store(path, MANIFEST_ID)
     other.write([model_at(9)])
     other.close()
-    store, saved, _ = open_store(path, MANIFEST_ID)
+    after, saved, _ = open_store(path, MANIFEST_ID)
+    after.close()
     store.close()
     assert comparable(saved.model) == comparable(model_at(9))
 

@@ -48,6 +48,10 @@ class SharedFile:
         self._inode = 0
         self._log_inode = 0
 
+    def __del__(self) -> None:
+        """The last user can go without closing its store."""
+        self.disconnect()
+
     def use(self, db: sqlite3.Connection, *, is_copy: bool) -> None:
         self.disconnect()
         self.db = db

@@ -2,6 +2,7 @@
 
 import os
 
+import numpy as np
 import pytest
 
 from gossipfl.sources.source import Source
@@ -101,7 +102,7 @@ def test_clocks_that_go_back_among_judged_rows_get_a_note_and_change_no_event(tm
     earlier = machine.rows.episodes()
     machine.count -= DAY
     rows = plant(machine.count, 1)
-    rows["time"] -= 20
+    rows["time"] -= np.timedelta64(20, np.datetime_data(rows["time"].dtype)[0])
     assert "the clock is 24 hours behind" in machine.append(rows).note
     machine.count += DAY
     assert "clock" not in machine.run(0.1).note
