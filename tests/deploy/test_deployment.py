@@ -57,10 +57,7 @@ def system(clone) -> Iterator[Path]:
     tree = clone.with_name("system")
     subprocess.run(["cp", "--archive", DEBIAN, tree], check=True)
     download_packages(clone, tree / "srv/packages")
-    (tree / "etc/pip.conf").write_text(
-        # The base image has no Python of Debian's, which refuses packages from pip.
-        "[global]\nno-index = yes\nfind-links = /srv/packages\nbreak-system-packages = yes\n"
-    )
+    (tree / "etc/pip.conf").write_text("[global]\nno-index = yes\nfind-links = /srv/packages\n")
     yield tree
     shutil.rmtree(tree)
 
