@@ -330,7 +330,9 @@ def write_day(cluster, device: Device, day: int) -> str:
     folder.mkdir(exist_ok=True)
     header, *lines = device.lines(np.random.default_rng(day), 96)
     start = np.datetime64(f"2025-06-{day:02}T00:00:00")
-    rows = [f"{start + 900 * place},{line}\n" for place, line in enumerate(lines)]
+    rows = [
+        f"{start + np.timedelta64(900 * place, 's')},{line}\n" for place, line in enumerate(lines)
+    ]
     path = folder / f"{day:02}.csv"  # files are read in the order of their names
     path.write_text("".join([f"time,{header}\n", *rows]))
     # The real clock would decide whether a fresh file is still being written.

@@ -230,12 +230,16 @@ def open_table(table: Any, kind: str) -> Any:
     return found
 
 
+def names_by_number(enumeration: str) -> dict[int, str]:
+    """For an enumeration of TFLite. Its class also has numbers such as `__firstlineno__`."""
+    members = vars(getattr(import_module("tflite"), enumeration))
+    return {number: name for name, number in members.items() if not name.startswith("_")}
+
+
 def check_options(operator: Any, read: set[str]) -> None:
     """Raises ConfigError if an option has an effect and was not read."""
-    kinds = vars(import_module("tflite").BuiltinOptions)
     table = operator.BuiltinOptions()
-    number = operator.BuiltinOptionsType()
-    kind = next((name for name, each in kinds.items() if each == number), "NONE")
+    kind = names_by_number("BuiltinOptions").get(operator.BuiltinOptionsType(), "NONE")
     if table is None or kind == "NONE":
         return
     found = open_table(table, kind)

@@ -1,6 +1,5 @@
 """Reads TFLite files, as Keras and TensorFlow export them."""
 
-from importlib import import_module
 from typing import Any, Final
 
 import numpy as np
@@ -9,7 +8,12 @@ from gossipfl.errors import ConfigError
 from gossipfl.exports.formats.parts import load_package
 from gossipfl.exports.imports.assembly import Assembly
 from gossipfl.exports.imports.found import Found
-from gossipfl.exports.imports.tflite_operators import OPERATORS, Node, check_options
+from gossipfl.exports.imports.tflite_operators import (
+    OPERATORS,
+    Node,
+    check_options,
+    names_by_number,
+)
 from gossipfl.exports.imports.values import NODES_MAX, Array, Value, unknown
 
 MARK: Final = b"TFL3"
@@ -46,8 +50,7 @@ def read_tflite(model: Any) -> Found:
     assembly = Assembly(shape)
     node = Node(assembly)
     values: dict[int, Value | None] = {**constants, int(start): assembly.start(), -1: None}
-    operators = vars(import_module("tflite").BuiltinOperator)
-    names = {number: name for name, number in operators.items() if isinstance(number, int)}
+    names = names_by_number("BuiltinOperator")
     for place in range(graph.OperatorsLength()):
         operator = graph.Operators(place)
         code = model.OperatorCodes(operator.OpcodeIndex())

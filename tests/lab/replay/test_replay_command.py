@@ -30,7 +30,7 @@ from gossipfl.tasks.spec import ModelSpec
 from tests.simulation import device as simulated
 from tests.simulation.cluster import SteadyCluster
 from tests.tasks.anomaly_detection.detectors.motor import write
-from tests.tasks.anomaly_detection.plant import DAY, DAY_S, plant
+from tests.tasks.anomaly_detection.plant import DAY, plant
 
 HISTORY = 8 * DAY
 
@@ -57,7 +57,7 @@ def with_warm_water(seed: int = 0, added: float = 4.0) -> dict:
 @pytest.mark.long
 async def test_a_replay_has_the_events_of_a_real_node(tmp_path, autojump_clock):
     rows = plant(0, HISTORY + 4 * DAY)
-    rows["time"] -= 12 * DAY_S  # they end on the day of the node
+    rows["time"] -= np.timedelta64(12, "D")  # they end on the day of the node
     rows["water"][HISTORY + 20 : HISTORY + 30] += 4
     rows["pressure"][HISTORY + 70 : HISTORY + 120] = rows["pressure"][HISTORY + 70]
     rows["power"][HISTORY + 200 :] += 14

@@ -23,7 +23,7 @@ def faster(rows: int, first: int = 0):
 @pytest.mark.parametrize("is_pipe", [False, True])
 def test_each_spike_gets_its_own_line(tmp_path, is_pipe):
     model, later = learn(write(tmp_path / "normal.csv", motor(1500, 1))), faster(80)
-    later["time"][150:] += 86_400
+    later["time"][150:] += np.timedelta64(1, "D")
     spikes = [0, 100, 153, 239]
     later["flow"][spikes] = 150
     path, printed, notes = write(tmp_path / "later.csv", later), io.StringIO(), []

@@ -71,7 +71,8 @@ def fridges(seed: int) -> Iterator[Machine]:
 def _machine(
     names: Sequence[str], readings: Float64Array, is_faulty: Mask, step_s: int, days: int
 ) -> Machine:
-    rows = [[START + step_s * place, *row] for place, row in enumerate(readings.tolist())]
+    step = np.timedelta64(step_s, "s")
+    rows = [[START + step * place, *row] for place, row in enumerate(readings.tolist())]
     whole = Recording(names, rows, is_faulty)
     learnt = days * DAY_S // step_s
     return Machine(whole.part(0, learnt), [(whole.part(learnt), 0)])

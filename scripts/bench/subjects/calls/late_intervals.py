@@ -42,7 +42,7 @@ async def share_held(log: Log, way: str, cluster: Drafted, *, history: int = HIS
     """The percentage of the rows after the history that their intervals hold."""
     count = len(log.truth)
     first = np.datetime64(int(time.time()) - 2 * count * STEP_S, "s")
-    times = [f"{first + row * STEP_S}Z" for row in range(count)]
+    times = [f"{first + np.timedelta64(row * STEP_S, 's')}Z" for row in range(count)]
     path = cluster.folder / "rows.csv"
     if way == "log":
         header = ",".join(["time", *log.inputs, log.target])
