@@ -148,7 +148,9 @@ def _describe(part: Any) -> str:
     if isinstance(part, Iterable) and not isinstance(part, type):
         return repr([*part])  # links
     kind = part if hasattr(part, "__name__") else type(part)
-    functions = vars(kind).values() if isinstance(kind, type) else [kind]
+    members = vars(kind) if isinstance(kind, type) else {"": kind}
+    # The function that evaluates a class's annotations holds addresses, which differ in each run.
+    functions = [each for name, each in members.items() if not name.startswith("__annotate")]
     cells = [cell for each in functions for cell in getattr(each, "__closure__", None) or ()]
     settings = [cell.cell_contents for cell in cells]
     if kind is not part:

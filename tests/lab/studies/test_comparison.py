@@ -121,6 +121,20 @@ def test_finished_runs_are_used_only_for_equal_parts(tmp_path):
             assert len(list(tmp_path.iterdir())) == count
 
 
+def test_a_class_with_annotations_is_recognised_after_a_restart():
+    def load():
+        class Annotated(Halves):
+            digits: int = 3
+
+            def send(self, model):
+                return model
+
+        return Annotated
+
+    first, second = load(), load()
+    assert comparison._describe(first) == comparison._describe(second)
+
+
 def test_a_changed_file_of_links_is_another_topology(tmp_path):
     links = tmp_path / "links.csv"
     for count, order in enumerate(([0, 1, 2, 3, 4, 5], [0, 2, 1, 3, 4, 5]), 1):
