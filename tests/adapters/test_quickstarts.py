@@ -122,7 +122,15 @@ async def test_pytorch_with_a_client_fn(autojump_clock, quickstart, tmp_path):
     assert gain_over_fedavg(found) > -0.04
 
 
-async def test_scikit_learn(autojump_clock, quickstart, tmp_path):
+def _as_array(found, key):
+    return found[:] if isinstance(key, str) else found
+
+
+async def test_scikit_learn(autojump_clock, quickstart, tmp_path, monkeypatch):
+    # This app was written for version 3 of `datasets`, whose columns were arrays.
+    rows = pytest.importorskip("datasets").Dataset
+    get = rows.__getitem__
+    monkeypatch.setattr(rows, "__getitem__", lambda self, key: _as_array(get(self, key), key))
     source = quickstart("quickstart-sklearn")
     write_images("ylecun/mnist", "image", 28, 1500, coloured=False)
     found = await learn(source, tmp_path / "mesh", 8)
