@@ -159,7 +159,7 @@ def with_podman(clone, system, tmp_path, monkeypatch) -> Iterator[Callable[..., 
     monkeypatch.setenv("CONTAINERS_CONF", str(tmp_path / "containers.conf"))
     monkeypatch.setenv("BUILDAH_ISOLATION", "chroot")
     monkeypatch.setenv("BUILDAH_LAYERS", "false")  # they only speed up a second build
-    path = "ENV PATH=/usr/local/bin:/usr/bin:/usr/sbin"
+    path = "ENV PATH=/opt/python/bin:/usr/bin:/usr/sbin"
     base = f"tar --create --directory {system} . | podman import --change '{path}' - {BASE_IMAGE}"
     yield lambda *commands: shell(clone, *NETWORK, base, *commands, inside=ISOLATED)
     shutil.rmtree(tmp_path / "images")
