@@ -20,8 +20,6 @@ from gossipfl.fleet.vitals import Vitals
 from gossipfl.protocol.wire.viewing import REPORT_MAX, TIME_MAX_S
 from gossipfl.tasks.teaching.labels import Fault, Label
 
-# A report with more machines than this lists the normal ones last.
-READ_BY_ALL: Final = 64
 # Of words, of rules, of addresses, and of the alarms and tasks of one machine.
 LISTED_MAX: Final = 64
 TEXT_MAX: Final = 200
@@ -97,10 +95,9 @@ class DeviceReport:
 def encode_report(report: DeviceReport) -> bytes:
     """At most REPORT_MAX bytes. Days and records are left out first, and then normal machines."""
     machines = report.machines[:MACHINES_MAX]
-    if len(machines) > READ_BY_ALL:
-        machines = tuple(sorted(machines, key=_is_normal))
     if len(packed := _pack(report, machines, has_days=True)) <= REPORT_MAX:
         return packed
+    machines = tuple(sorted(machines, key=_is_normal))
     while len(packed := _pack(report, machines, has_days=False)) > REPORT_MAX:
         machines = machines[: len(machines) * 15 // 16]
     return packed

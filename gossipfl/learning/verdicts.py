@@ -38,11 +38,11 @@ class Gain:
 
     together, alone: the share of wrong classes if `is_share`, otherwise the root mean squared
         error in `unit`. None without rows.
-    least, most: the range of `saving`. None from nodes of earlier releases.
+    least, most: the range of `saving`, or None if it is unknown.
     rows: the number of rows on which both were measured.  basis: which rows these are.
     ranges_from_others: readings that only other devices have had, such as "outside below -2".
         They stay on the device.
-    ranges_from_others_count: their number, which other devices get. 0 from nodes up to release 0.9.
+    ranges_from_others_count: their number, which other devices get.
     classes_from_others: the classes that the model knows although the device has no row of them.
     classes_from_others_count: their number. Other devices get it without the names.
     helped: replaces the errors in anomaly detection. `rows` are then all that were judged, and the

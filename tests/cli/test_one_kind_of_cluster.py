@@ -273,7 +273,6 @@ def test_a_value_in_force_keeps_the_start_of_a_protected_model(ok):
     assert moved.manifest.start == start
     said = ok(*define, "0.125")
     assert f"trains with --learning-rate 0.125 instead of {rate}." in said
-    assert "version 0.3" not in said
 
 
 def test_a_device_with_a_later_definition_is_not_called_absent(ok, monkeypatch):

@@ -107,7 +107,5 @@ def print_standings(
         file = output or operator.path / DEFINITION
         place = NodeConfig().state / DEFINITION
         click.echo(f"Run this again when a device is reachable, or copy {file} to one, as {place}")
-    if absent and operator.draft is None and len(definition.bodies) > 1:
-        click.echo("If one has version 0.3 or earlier, update it: it runs only the first task.")
     if output is not None:
         click.echo(f"Wrote {output}")

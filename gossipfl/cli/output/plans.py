@@ -38,8 +38,6 @@ def print_plan(operator: Operator, former: Sequence[Task], plan: Plan) -> None:
     lines += describe_losses(operator, new)
     if isinstance(old, Manifest) and isinstance(new, Manifest) and old != new:
         lines += _describe_protection(old, new)
-        if operator.draft is None:
-            lines.append("Devices with version 0.6 or earlier stop exchanging until their update.")
     for line in lines:
         click.echo(line)
 
@@ -120,8 +118,7 @@ def _describe_protection(old: Manifest, new: Manifest) -> Iterator[str]:
             left = f"each device's updates, the statistics and ranges of its columns{shown}"
         yield (
             f"{join(added).capitalize()} protects only what leaves a device from now on. Members "
-            f"may already have {left}, and the definition's scales follow from earlier rows. "
-            "Devices with version 0.6 or earlier still offer their ranges: update them."
+            f"may already have {left}, and the definition's scales follow from earlier rows."
         )
     if before.lost_in(new.protection):
         yield (
