@@ -99,7 +99,7 @@ LIMIT: Final = 20.0  # deviations
 
 def found_by_rivals(fleet: Fleet) -> dict[str, float]:
     """For each detector, the better result of those with single rows and with windows."""
-    python = environment("unusual", "scikit-learn==1.9.1", "river==0.26.1")
+    python = environment("unusual", "scikit-learn==1.9.1", "river==0.28.0")
     if python is None:
         return {}
     parts: dict[str, NDArray[np.generic]] = {}

@@ -32,7 +32,7 @@ def run_river(
     stories: Sequence[Sequence[Step]], models: Sequence[str] = MODELS
 ) -> dict[str, list[Outcome]]:
     """Each model begins anew for each story. It is empty if --smoke finds no river."""
-    python = environment("river", "river==0.26.1")
+    python = environment("river", "river==0.28.0")
     if python is None:
         return {}
     request = json.dumps([models, [[*map(_as_json, story)] for story in stories]])

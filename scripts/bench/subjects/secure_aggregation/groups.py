@@ -24,9 +24,10 @@ from gossipfl.lab.simulation.churn import OnOff, Trace
 from gossipfl.lab.simulation.experiment import Experiment, Result, run
 from gossipfl.lab.simulation.population import Population, Rows
 from scripts.bench.common.datasets import digits_files, mnist_files, table_file
-from scripts.bench.common.environments import ONE_THREAD, environment
+from scripts.bench.common.environments import ONE_THREAD
 from scripts.bench.common.figures import SMOKE, Figures, progress, small
 from scripts.bench.subjects.tables.splits import read_tasks
+from scripts.bench.subjects.traffic.fallback.digits import RIVAL, flower_python
 
 IMAGES: Final = {"digits": digits_files, "mnist": mnist_files}
 # Name -> number of devices.
@@ -34,7 +35,6 @@ TASKS: Final = {"digits": 16, "mnist": 8, "satellite": 8, "grid_stability": 8, "
 ROUNDS: Final = small(150, 6)
 # Share of the time -> points that may be lost, and the multiple of the time that it may take.
 ABSENCES: Final = {0.1: (0.5, 2.0), 0.3: (1.0, 4.5)}
-FLOWER: Final = Path(__file__).parents[1] / "traffic" / "fallback" / "flower.py"
 TARGET: Final = small(95.0, 10.0)
 Floats = NDArray[np.float64]
 
@@ -207,7 +207,7 @@ def flower(figures: Figures, quick: bool) -> None:
     """Eight devices with the same digits and layers. Flower has the settings of
     scripts/bench/traffic fallback, and three shares of each key.
     """
-    python = environment("flower-1.42", "flwr==1.42.0")
+    python = flower_python()
     seeds = 1 if quick else 3
     experiment, rows = found = task("digits", 8)
     ours = [
@@ -223,7 +223,7 @@ def flower(figures: Figures, quick: bool) -> None:
             files = [str(Path(folder, f"{node}.npz")) for node in range(8)]
             for file, part in zip(files, parts, strict=True):
                 np.savez(file, X=part.features, y=part.targets.ravel())
-            command = [python, FLOWER, "secure", digits_files()[1], str(TARGET / 100), *files]
+            command = [python, RIVAL, "secure", digits_files()[1], str(TARGET / 100), *files]
             theirs.append(json.loads(_output(command)))
     kilobytes, rounds = (np.mean([each[key] for each in theirs]) for key in ("kB", "rounds"))
     print(f"digits to {TARGET:g} %, Flower's SecAgg+: {kilobytes:.1f} kB, {rounds:.1f} rounds")

@@ -38,7 +38,6 @@ from scripts.bench.common.figures import SMOKE, Figures, progress, small
 from scripts.bench.common.versions import variables_of, warm
 
 RIVAL = Path(__file__).with_name("flower.py")
-REQUIREMENTS = ("flwr==1.17.0", "numpy<3")
 # Measured traffic of Flower, from which the target was derived.
 FLOWER_MB = 1.17
 RUNS = 5
@@ -66,6 +65,11 @@ class Run:
     memory_bytes: int
 
 
+def flower_python() -> Path | None:
+    """The Python that runs RIVAL. See `environment`."""
+    return environment("flower", "flwr==1.47.0")
+
+
 def measure(figures: Figures, quick: bool) -> None:
     """Runs all in turns, so that other load affects all."""
     progress("preparing kernels")
@@ -73,7 +77,7 @@ def measure(figures: Figures, quick: bool) -> None:
     digits_files()
     warm({"ours": variables_of(ROOT)})
     found: dict[str, list[Run]] = {"ours": []}
-    if environment("flower-1.17", *REQUIREMENTS):
+    if flower_python():
         found["flower"] = []
     for seed in range(1 if quick else RUNS):
         for kind, runs in found.items():
@@ -172,7 +176,7 @@ def _task(
 
 def _flower(seed: int) -> Run:
     train, test = digits_files()
-    python = str(environment("flower-1.17", *REQUIREMENTS))
+    python = str(flower_python())
     with tempfile.TemporaryDirectory(prefix="gossipfl-bench-") as name:
         _, files, _ = _task(Path(name), train, test, seed)
         (address,) = Network().addresses(1)

@@ -157,7 +157,7 @@ class Grid:
 
 
 def aggregate_securely(test: str, target: str, *parts: str) -> None:
-    """Prints the kilobytes to and from a client until the target accuracy. Needs Flower 1.42."""
+    """Prints the kilobytes to and from a client until the target accuracy."""
     from flwr.app import ConfigRecord, Context, RecordDict
     from flwr.compat.common.recorddict_compat import parameters_to_arrayrecord
     from flwr.server.compat.grid_client_proxy import GridClientProxy
