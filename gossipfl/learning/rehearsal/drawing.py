@@ -21,6 +21,7 @@ CLASS_SHARE_MIN: Final = 1 / 32
 SCORE_MAX: Final = 2.5
 # A lacking class is drawn from Student's t distribution, with these degrees of freedom. Few rows
 # hide its tails, which the other classes would then slowly take over.
+# Widening it by the spread of the node's own classes helps on some tables, and ruins others.
 FREEDOM_MIN: Final = 5
 ROWS_PER_DEGREE: Final = 4
 # Limits of the drawn rows, and of their inputs to the model. They bound the memory.
