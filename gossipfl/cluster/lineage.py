@@ -65,14 +65,14 @@ class Lineage:
 
 
 def seal_choices(authority: Authority, choices: bytes) -> bytes:
-    """The content of `choices.json`, for holders of the key only: it names left-out columns."""
+    """Encrypts the tasks' options for holders of the key, because they name left-out columns."""
     if not choices:
         return b""
     return bytes(SealedBox(PublicKey(authority.box_key.public)).encrypt(choices))
 
 
 def unseal_choices(authority: Authority, sealed: bytes) -> bytes:
-    """The content of `choices.json`. Empty if the signer had no such file, or it was too long."""
+    """The tasks' options as JSON. Empty if the signer had none, or they were too long."""
     try:
         return bytes(SealedBox(PrivateKey(authority.box_key.secret)).decrypt(sealed))
     except CryptoError, TypeError:
