@@ -85,7 +85,11 @@ def section(page: Path, anchor: str) -> str:
 
 
 def repeats(claim: str, line: str) -> bool:
-    """Whether the line has all numbers of the claim in their order, rounded as in the claim."""
+    """Whether the line has all numbers of the claim in their order, rounded as in the claim.
+
+    "8 % of" stands for the ratio 0.08.
+    """
+    claim = re.sub(r"(\d+) % of", lambda share: f"{int(share[1]) / 100:.2f}", claim)
     measured = iter(NUMBER.findall(line.replace(",", "")))
     return all(
         any(f"{float(each):.{len(number.partition('.')[2])}f}" == number for each in measured)
@@ -295,6 +299,8 @@ def test_a_repeated_figure_may_be_rounded_but_not_changed():
     row = "| all | 1.10 | 73.4 % | 12274.9 |"
     assert repeats("1.1 events, 73 % and 12,275 kB", row)
     assert not any(repeats(claim, row) for claim in ("1.2 events", "73.0 %", "73 % and 1.1"))
+    assert repeats("110 % of the error", row)
+    assert not any(repeats(claim, row) for claim in ("73 % of the error", "110 %"))
 
 
 @pytest.mark.parametrize("page", PAGES, ids=title)
