@@ -19,7 +19,7 @@ class Options(TaskOptions):
     ahead: int | None = setting(
         None,
         "Forecasting: number of hours, 1 to 48, for which to forecast the target, with a "
-        "prediction interval. Needs times and ten days of readings.",
+        "prediction interval. Needs times, and learns best from ten days of readings or more.",
         Within(1, 48, remedy="it counts hours; --horizon ROWS predicts one row further ahead"),
         metavar="HOURS",
     )

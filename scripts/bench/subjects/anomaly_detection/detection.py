@@ -4,9 +4,9 @@ Run it as scripts/bench/anomaly-detection [FOLDER] [--quick].
 
 FOLDER has a .csv file for each fleet, with the columns `device` and, as the last one, the known
 events. Without it, three fleets are simulated.
-With --published, FOLDER has public recordings instead; see anomalies/published.py.
+With --published, FOLDER has public recordings instead; see published.py.
 With --ablation, it prints what is found on the same data without each detector. The simulated
-fleets are then joined by the machines of anomalies/appliances.py.
+fleets are then joined by the machines of appliances.py.
 """
 
 from collections.abc import Iterator, Sequence

@@ -2,11 +2,12 @@
 
 Run it as scripts/bench/teaching [FOLDER ...] [--quick] [--only NAME] [--tuning].
 
-FOLDER has public data sets (see faults/plants.py), or sets of logs of real machines (see
-real/logs.py), into which the part `planted` plants faults. Cold rooms need no FOLDER.
+FOLDER has public data sets (see plants.py), or sets of logs of real machines (see
+anomaly_detection/healthy/logs.py), into which the part `planted` plants faults.
+Cold rooms need no FOLDER.
 An event gets the right word if that is the sure word which is shown longest while the fault lasts.
 Each kind of fault has the same weight. No anomaly detector runs; "looks like" counts as no word.
-The part `nodes` measures real processes; see faults/nodes.py.
+The part `nodes` measures real processes; see nodes.py.
 """
 
 import subprocess
