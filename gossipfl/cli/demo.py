@@ -67,8 +67,9 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
     Each demo prints the address of its web page. If you run it in a terminal without options, the
     page stays available for ten minutes.
 
-    The default demo is rooms, or wearables if you give options. In a clone of the repository, the
-    first run also compiles the numerical code, which takes 10 to 15 seconds.
+    Without arguments, it runs the demo "rooms". With options but no name, it runs "wearables". In a
+    clone of the repository, the first run also compiles the numerical code, which takes 10 to 15
+    seconds.
     """
     from rich.console import Console
 

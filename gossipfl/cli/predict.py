@@ -110,7 +110,8 @@ def command(
 
     A note says how many rows have a reading that is far from all training data. With --json,
     "unusual" names the column of that reading, "missing" names the readings that were estimated,
-    and "intervals" holds the prediction intervals. To get the intervals in CSV, add --range.
+    and "intervals" holds the prediction intervals. To get the intervals in CSV, add --range. For
+    rows with such readings, "confidence" is lower than the model's "probability". --sure uses it.
 
     Anomaly detection (--anomalies) gives each row an anomaly score, "level", and names the column
     that contributes most. A score of 1 is the device's threshold.

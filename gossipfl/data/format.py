@@ -41,8 +41,8 @@ class FormatFields:
     columns: Pairs = setting(
         (),
         "Name that a column of the cluster has in your files; repeatable. With warmth=temp, your "
-        "column temp is the cluster's column warmth. Give the same name twice to let all members "
-        "read the text values of that column.",
+        "column temp is the cluster's column warmth. With material=material, other members "
+        "can read the text values of that column, which are otherwise hashed.",
     )
     labels: Pairs = setting(
         (),

@@ -62,7 +62,7 @@ def count_validation_rows(rows: int | None, basis: Basis = "validation") -> str:
 
 def doubt(rows: int) -> str:
     """What to add to a number of rows if they are too few for an accuracy."""
-    return "" if rows >= ROWS_MIN else ", too few to say"
+    return "" if rows >= ROWS_MIN else ", too few to be reliable"
 
 
 def lowest_share(hits: Iterable[tuple[int, int]]) -> float | None:
@@ -71,8 +71,9 @@ def lowest_share(hits: Iterable[tuple[int, int]]) -> float | None:
 
 
 def describe_classes(hits: Hits, noun: str = "rows") -> str:
-    """Such as "clogged 0 % of 14 rows, ok 99 % of 131; too few rows to say for off", worst first.
+    """Such as "clogged 0 % of 14 rows, ok 99 % of 131; classes with too few rows: off".
 
+    The worst class comes first.
     "" if each row has several classes or none, and if no class has enough rows.
     """
     judged = {name: pair for name, pair in hits.items() if pair[1] >= CLASS_ROWS_MIN}
@@ -83,7 +84,7 @@ def describe_classes(hits: Hits, noun: str = "rows") -> str:
     shares[0] += f" {noun}"
     text = first_names(shares, SHOWN_MAX)
     if few := [name for name in hits if name not in judged]:
-        text += f"; too few {noun} to say for {first_names(few, SHOWN_MAX)}"
+        text += f"; classes with too few {noun}: {first_names(few, SHOWN_MAX)}"
     return text
 
 

@@ -78,8 +78,8 @@ class ReadingSpec:
     )
     every: float | None = setting(
         None,
-        "Seconds between the rows that are made from a log of changes, or from a table with more "
-        "rows.  [default for logs: 300]",
+        "Resampling interval in seconds, for a log of changes or a table with more frequent rows."
+        "  [default for logs: 300]",
         POSITIVE,
     )
     kind: tuple[str, ...] = setting(
@@ -254,8 +254,8 @@ class ModelSpec(ReadingSpec):
         None,
         "Piecewise-linear encoding: number of parts of a column's range, each with an input of its "
         "own. With them, small models learn curves and steps, as boosted trees do. They have more "
-        "parameters.  0: the column is one input.  [default: 16 to 4 for tables of 1 to 48 inputs, "
-        "unless you choose the layers or another scaling]",
+        "parameters.  0: the column is one input.  [default: from 16 for narrow tables down to 4 "
+        "for 48 inputs; 0 for wider ones, or if you choose the layers or another scaling]",
         Within(0, PIECES_MAX),
     )
     quantise: Literal["none", "int8"] = setting(

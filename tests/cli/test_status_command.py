@@ -122,7 +122,7 @@ def test_the_owner_learns_that_a_forecast_has_no_unit():
     ("rows", "text"),
     [
         (40, "40 validation rows"),
-        (4, "4 validation rows, too few to say"),
+        (4, "4 validation rows, too few to be reliable"),
         (None, "validation rows"),
     ],
 )

@@ -34,7 +34,7 @@ def test_several_labels_have_no_classes():
 def test_the_worst_class_comes_first_and_small_ones_are_not_judged():
     hits = {"ok": (1306, 1307), "clogged": (0, 14), "cavitation": (110, 120), "off": (3, 3)}
     text = "clogged 0 % of 14 rows, cavitation 91 % of 120, ok 99 % of 1,307"
-    assert describe_classes(hits) == f"{text}; too few rows to say for off"
+    assert describe_classes(hits) == f"{text}; classes with too few rows: off"
     assert lowest_share(hits.values()) == 0
 
 
@@ -50,7 +50,7 @@ def test_without_classes_there_is_nothing_to_say():
 
 
 def test_enough_rows_cause_no_doubt():
-    assert (doubt(29), doubt(30)) == (", too few to say", "")
+    assert (doubt(29), doubt(30)) == (", too few to be reliable", "")
 
 
 @pytest.mark.parametrize(
@@ -58,8 +58,8 @@ def test_enough_rows_cause_no_doubt():
     [
         (None, "validation rows"),
         (1440, "1,440 validation rows"),
-        (3, "3 validation rows, too few to say"),
-        (1, "1 validation row, too few to say"),
+        (3, "3 validation rows, too few to be reliable"),
+        (1, "1 validation row, too few to be reliable"),
     ],
 )
 def test_few_validation_rows_are_called_too_few(rows: int | None, text: str):

@@ -77,7 +77,7 @@ def option[F: Callable[..., Any]](field: Field, default: object = None) -> Calla
         more |= {"multiple": True, "callback": machine_data if is_node else file_or_addresses}
     more["is_eager"] = field.name == "machine"  # --data depends on it
     default = default or field.default
-    is_told = default is False or default in (None, ()) or "default:" in details.help.lower()
+    is_told = default is False or default in (None, (), "") or "default:" in details.help.lower()
     help_text = details.help + ("" if is_told else f"  [default: {_shown(default)}]")
     names = details.flag or flag, field.name
     return click.option(*names, default=None, metavar=details.metavar, help=help_text, **more)

@@ -33,8 +33,8 @@ class Options(TaskOptions):
 
     rare: Literal["normal", "faults"] | None = setting(
         None,
-        "What --anomalies takes rare readings far from all others in the data for.  [default: "
-        "normal if they recur like a state of the machine]",
+        "Whether --anomalies treats rare, extreme readings in the training data as normal or as "
+        "faults.  [default: normal if they recur like a state of the machine]",
     )
 
     def choices(self, default: "Choices") -> "Choices":
