@@ -97,7 +97,7 @@ def write_error(error: float, gain: Gain | Growth) -> str:
 def _changed_answers(rows: int, helped: Helped) -> str:
     parts = []
     if helped.early:
-        parts.append(f"{helped.early:,} of them before it could alone")
+        parts.append(f"{helped.early:,} of them before it could have done so alone")
     if helped.spared:
         parts.append(f"{helped.spared:,} as normal that would be unusual alone")
     judged = f"judged {rows:,} {'row' if rows == 1 else 'rows'}"

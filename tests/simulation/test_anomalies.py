@@ -177,7 +177,7 @@ async def test_a_new_pump_knows_from_the_others_what_is_normal(clock, tmp_path, 
         assert (found.label, found.column) == ("unusual", "pressure")
         early = new.device.status()["gain"]["helped"]["early"]
         assert 10 <= early <= 15
-        sentence = f"judged {early} rows, {early} of them before it could alone"
+        sentence = f"judged {early} rows, {early} of them before it could have done so alone"
         assert facts(new.device)["gain"] == sentence
         async with cluster.watch(new.device, clock_off_s=-START_S) as viewer:
             await until(

@@ -202,7 +202,12 @@ def test_viewers_get_rounded_errors_and_no_names_of_classes(rows):
     [
         (5, Helped(), (), "too few rows to tell: judged 10 rows as it would alone"),
         (50_001, Helped(), (), "no gain: judged 100,000 rows as it would alone"),
-        (450, Helped(early=300), (), "judged 900 rows, 600 of them before it could alone"),
+        (
+            450,
+            Helped(early=300),
+            (),
+            "judged 900 rows, 600 of them before it could have done so alone",
+        ),
         (450, Helped(spared=6), (), "judged 900 rows, 12 as normal that would be unusual alone"),
         (
             450,
