@@ -22,7 +22,7 @@ from tests.simulation.drafted import Drafted
 from tests.simulation.unlike import Device, proposal
 
 NAMES = "Names and units of the columns"
-TEXTS = "Their classes, and their texts"
+TEXTS = "The classes, and hashes of the texts"
 LACKING = "What the model lacks"
 
 

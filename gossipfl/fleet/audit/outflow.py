@@ -56,7 +56,7 @@ class Flow:
 
 _DAY_COUNT: Final = "The number of learnt days: by the calendar, or a noised count of a history"
 _WATCHERS: Final = "members that watch"
-_DEFINERS: Final = "viewers, and all members if a definition takes them"
+_DEFINERS: Final = "viewers, and all members once the model uses these columns"
 _MODELS: Final = "Request Reply Resync GroupJoin GroupBegin GroupShare GroupSum"
 _MOMENTS: Final = "KnownMoments MomentsWanted MomentsUpdate GroupJoin GroupBegin GroupShare"
 _NOTICES: Final = "alarm.Change alarm.SilenceChange alarm.Lapse"
@@ -66,26 +66,28 @@ FLOWS: Final = (
          f"{_MODELS} Mismatch", "updates"),
     Flow("The number of training rows", "neighbours, seeds and its group", _MODELS, "row count"),
     Flow("Mean and variance of each input", "all members", _MOMENTS, "statistics", Need.STATISTICS),
-    Flow("Summaries of groups of at least ten labelled rows: their class or level and slopes, "
-         "rounded means and deviations, a few correlations, and a rough count",
+    Flow("Summaries of groups of at least ten labelled rows: rounded means and deviations, a few "
+         "correlations, a rough count, and either the class or a linear fit of the target",
          "all members but viewers", "JobFrame GroupJoin GroupBegin GroupShare", "summaries",
          Need.SUMMARIES),
     Flow("Names and units of the columns that are not left out, and the interval of the rows",
          _DEFINERS, "OfferWanted Offer DefinitionUpdate", "sensors"),
     Flow("Coarse ranges and gaps of these columns", _DEFINERS,
          "RangesWanted Offer DefinitionUpdate", "outlines"),
-    Flow("Their classes, and their texts under opaque names, unless these look like names or "
-         "--columns names them", _DEFINERS,
+    Flow("The classes, and hashes of the texts in these columns. Texts that look like personal "
+         "names stay on the device. A column that is listed in --columns has its texts sent "
+         "without hashing", _DEFINERS,
          "ClassesWanted Offer DefinitionUpdate", "texts"),
-    Flow("What the model lacks: columns, classes and opaque names of texts in at least 5 rows, the "
-         "coarse ranges of new columns and of a target beyond its scale, and which inputs have no "
-         "sensor",
+    Flow("What the model lacks: new columns with their coarse ranges, new classes and hashed texts "
+         "that occur in at least 5 rows, the coarse range of a target that exceeds the model's "
+         "scale, and the inputs for which the device has no sensor",
          "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
-    Flow("Names, units, classes, medians, quantiles and scales of its first rows, and opaque names "
-         "of texts that do not look like names; with a protection, only the texts that --columns "
-         "names, and no numbers of a table for classes or values but noised means and deviations; "
-         "with privacy, such a table's classes, texts and kinds need a noised count",
+    Flow("Names, units, classes, medians, quantiles and scales of its first rows, and hashes of "
+         "texts that do not look like personal names. A protected cluster gets texts only of the "
+         "columns in --columns. If it predicts classes or values from a table, the only statistics "
+         "are noised means and deviations. With --privacy, noised counts also decide which "
+         "classes, texts and kinds of columns that table shows",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
     Flow("That it has an open question, or that its labels or answers are in doubt", _WATCHERS,
          "Vitals Report", "scores"),
@@ -93,7 +95,7 @@ FLOWS: Final = (
          "a command with its paths, --columns, --labels and --unit", "viewers", "Report", "scores"),
     Flow("Usual readings, errors and thresholds, and which columns move together", "neighbours",
          "UsualErrors", "profiles", Need.ANOMALIES),
-    Flow("The word of each label of a fault, and how its sensors reacted", "all members",
+    Flow("The name of each labelled fault, and how the machine's sensors reacted", "all members",
          "KnownWords WordsWanted WordsUpdate Report", "signatures"),
     Flow("Predictions and recognised faults", "viewers", "Vitals Report", "predictions",
          Need.PREDICTIONS),
@@ -107,20 +109,21 @@ FLOWS: Final = (
          "limit", "viewers", "Report", "predictions", Need.PREDICTIONS),
     Flow("Which machine has silent sensors, and since when", "viewers", "Vitals Report", "alarms"),
     Flow("The newest row's time", "viewers", "Vitals Report", "scores"),
-    Flow("Quality, gain, numbers of classes and ranges from others, drift, problems with data, and "
-         "free disk space", _WATCHERS, "Vitals Report", "scores"),
+    Flow("Quality, gain, drift, problems with data, free disk space, and how many classes and "
+         "ranges it knows only from other devices", _WATCHERS, "Vitals Report", "scores"),
     Flow("Whether a released model is worse on this device", "all members", "ReleaseUpdate",
          "verdicts"),
     Flow("Version, activity, rounds, traffic, battery, neighbours, names of machines, and the "
          "address of the page; for viewers also checksums of the addresses for alarms", _WATCHERS,
          "ReportWanted Vitals Report"),
     Flow("Its role, rounds and private steps, why it waits, and whether its rows have grown by a "
-         "tenth", "its group; its role and why it waits also to other members",
+         "tenth", "its group (other members get its role and why it waits)",
          "GroupState GroupJoin GroupBegin Vitals Offer", need=Need.GROUPS),
     Flow("Name, certificate, network addresses, and signs of life", "all members",
          "Hello Refusal Ping Pong PingRequest PingResult Members transports/ node/device.py "
          "runtime/budget/metered.py"),
-    Flow("What the operator has signed, also all certificates, and which of it the device has",
+    Flow("Items that the operator has signed, including all certificates, and a list of the items "
+         "that the device has",
          "neighbours and viewers",
          "Revocations Renewal KnownDefinition DefinitionUpdate KnownRelease ReleaseUpdate "
          "PartsWanted ReleasePart JobFrame"),
@@ -132,17 +135,19 @@ FLOWS: Final = (
          "Fragment JobFrame RelayOpen RelayFrame RelayClose"),
     Flow("A random id, a tag of the cluster, its addresses and port", "the local network",
          "transports/mdns_port.py", need=Need.MDNS),
-    Flow("Alarms, silences and lost rules, with names, times and words for faults", _RECEIVERS,
+    Flow("Alarms, silent sensors, and rules that have lost their column, with names, times and "
+         "recognised faults", _RECEIVERS,
          f"{_NOTICES} monitoring/alarms/hook.py monitoring/alarms/apprise_service.py "
          "monitoring/alarms/program.py", need=Need.MESSAGES),
     Flow("The column of an alarm, the reading that raised it, its extreme, and the expected value",
          _RECEIVERS, "alarm.Change", need=Need.VALUES),
-    Flow("State, quality, problems, alarms, predictions, replies to calls, words, and "
-         "today's energy of each step",
+    Flow("State, quality, problems, alarms, predictions, replies to calls, names of faults, and "
+         "today's measured and forecast energy for each time step",
          "the MQTT broker and its clients", "monitoring/home_assistant/ runtime/mqtt/",
          need=Need.MQTT),
-    Flow("Readings, curves, predictions, the answer over one input, replies to calls, alarms, "
-         "labels, journal and metrics", "visitors of its page", "monitoring/page/", need=Need.PAGE),
+    Flow("Readings, curves, predictions, a chart of the prediction against one input, replies to "
+         "calls, alarms, labels, journal and metrics", "visitors of its page", "monitoring/page/",
+         need=Need.PAGE),
     Flow("The newest picture of each camera, and those of events and labels",
          "visitors who may make changes on its page", "monitoring/page/picture_routes.py",
          need=Need.PICTURES),

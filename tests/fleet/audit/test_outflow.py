@@ -87,6 +87,6 @@ def test_a_release_is_listed_with_its_name_and_its_readers():
         "plain, but only what you have released: the state of alarms",
     )
     assert not form("Alarm rules", SUMMED)[0]
-    for hidden in ("Alarm rules", "The word"):
+    for hidden in ("Alarm rules", "The name of each"):
         assert form(hidden, SUMMED)[2].startswith("not unless you release it with `gossipfl disc")
-    assert not form("The word", released, {}, names)[0]
+    assert not form("The name of each", released, {}, names)[0]
