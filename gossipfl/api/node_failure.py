@@ -43,7 +43,7 @@ class NodeFailure:
         """Log an error of `on_event`."""
         if self._error is None:
             reason = f"on_event has raised {error!r}, which has stopped this node"
-            self._keep(error, f"{reason}: mend that, and start it again")
+            self._keep(error, f"{reason}: fix that, and start it again")
         logging.getLogger("gossipfl").error(
             "on_event has failed for the event %s, so the node stops", event, exc_info=error
         )

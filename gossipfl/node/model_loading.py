@@ -350,7 +350,7 @@ def _read_saved(home: Home, database: Path, manifest: Manifest) -> Saved | None:
     try:
         saved = read_learnt(database, manifest.id) if database.exists() else None
     except Damaged as error:
-        raise StateError(f"{error}; start the node, which mends it, or give --model") from None
+        raise StateError(f"{error}; start the node, which repairs it, or give --model") from None
     except OtherCluster:  # the node has not switched yet
         if (former := _find_former(home, manifest)) is None:
             raise

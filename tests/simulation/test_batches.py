@@ -58,7 +58,7 @@ async def test_three_devices_learn_later_rows_and_keep_the_class_of_a_gone_one(
         await until(lambda: all(has_used(x, 350) for x in (teacher, second, third)), within_s=100)
         assert second.status()["privacy"]["steps"] == 50
         assert teacher.status()["privacy"]["epsilon"] == pytest.approx(3, abs=1e-3)
-        assert batches(second)["until"] == "they are 100"
+        assert batches(second)["until"] == "there are 100"
         await cluster.stop(teacher)
         rows("b", USUAL[::-1])
         write(cluster.folder / "c.csv", "it's blunt", rows=20)

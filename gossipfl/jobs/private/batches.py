@@ -354,11 +354,11 @@ class RowBatches(Batches):
         needed = rows_needed(self._used)
         until = self._why_held()
         if self._waiting < needed and not self._learner.is_in_course:
-            until = f"they are {needed:,}"
+            until = f"there are {needed:,}"
         if self._used and not self._is_dated and len(self._context.manifests) > 1:
             until = "rows have dates, by which several tasks can share their budget"
         if self._problem:
-            until = f"this is mended: {self._problem}"
+            until = f"this is fixed: {self._problem}"
         return BatchStatus(
             task=self._manifest.task_name,
             used_rows=max(0, self._used - learning),

@@ -179,7 +179,7 @@ class DayBatches(Batches):
         if missing:
             until = f"{missing:,} more {'day has' if missing == 1 else 'days have'} ended"
         if self._problem:
-            until = f"this is mended: {self._problem}"
+            until = f"this is fixed: {self._problem}"
         return BatchStatus(
             task=self._manifest.task_name,
             used_rows=self._days.used - learning,

@@ -139,7 +139,7 @@ def _targets(spec: Sequential, dataset: Dataset) -> Vector:
             f", but the model takes {spec.inputs} and {spec.target_columns}"
         )
     if not (np.isfinite(dataset.features).all() and np.isfinite(targets).all()):
-        raise DataError(f"{dataset.source}: holds NaN or infinity; mend or drop those rows")
+        raise DataError(f"{dataset.source}: holds NaN or infinity; correct or delete those rows")
     if spec.loss == "binary" and not np.isin(targets, (0, 1)).all():
         raise DataError(f"{dataset.source}: the loss binary takes targets 0 and 1, nothing else")
     floats = targets.astype(np.float32)

@@ -281,6 +281,6 @@ def _details(own: list[Cell], columns: list[Alternative], fitting: list[Alternat
             "first address and the word order in the manual."
         )
     if not fitting and any(each.is_unexplained for each in own):
-        notes.append("No option mends the whole file. Check type, scale and address of such lines.")
+        notes.append("No option fixes the whole file. Check type, scale and address of such lines.")
     header = ["name", *(["address", "raw", "as written"] if own else []), *letters]
     return Details("The file under other options", header, rows, "\n".join(notes))
