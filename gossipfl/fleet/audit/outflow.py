@@ -74,18 +74,18 @@ FLOWS: Final = (
          _DEFINERS, "OfferWanted Offer DefinitionUpdate", "sensors"),
     Flow("Coarse ranges and gaps of these columns", _DEFINERS,
          "RangesWanted Offer DefinitionUpdate", "outlines"),
-    Flow("The classes, and hashes of the texts in these columns. Texts that look like personal "
-         "names stay on the device. A column that is listed in --columns has its texts sent "
-         "without hashing", _DEFINERS,
+    Flow("The classes, and hashes of the texts in these columns, unless the texts look like names "
+         "or addresses. The texts of a column that --columns names, as in NAME=NAME, are always "
+         "sent without hashing", _DEFINERS,
          "ClassesWanted Offer DefinitionUpdate", "texts"),
-    Flow("What the model lacks: new columns with their coarse ranges, new classes and hashed texts "
-         "that occur in at least 5 rows, the coarse range of a target that exceeds the model's "
-         "scale, and the inputs for which the device has no sensor",
+    Flow("What the model lacks: new columns with their coarse ranges and hashed texts, further "
+         "classes and hashed texts that occur in at least 5 rows, the coarse range of a target "
+         "that exceeds the model's scale, and the inputs for which the device has no sensor",
          "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
     Flow("Names, units, classes, medians, quantiles and scales of its first rows, and hashes of "
-         "texts that do not look like personal names. A protected cluster gets texts only of the "
-         "columns in --columns. If it predicts classes or values from a table, the only statistics "
+         "texts that do not look like names or addresses. A protected cluster gets only the texts "
+         "that --columns names. If it predicts classes or values from a table, the only statistics "
          "are noised means and deviations. With --privacy, noised counts also decide which "
          "classes, texts and kinds of columns that table shows",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
@@ -135,8 +135,8 @@ FLOWS: Final = (
          "Fragment JobFrame RelayOpen RelayFrame RelayClose"),
     Flow("A random id, a tag of the cluster, its addresses and port", "the local network",
          "transports/mdns_port.py", need=Need.MDNS),
-    Flow("Alarms, silent sensors, and rules that have lost their column, with names, times and "
-         "recognised faults", _RECEIVERS,
+    Flow("Alarms, silent sensors, changes in what a rule can watch, and questions to the owner, "
+         "with names, times and recognised faults", _RECEIVERS,
          f"{_NOTICES} monitoring/alarms/hook.py monitoring/alarms/apprise_service.py "
          "monitoring/alarms/program.py", need=Need.MESSAGES),
     Flow("The column of an alarm, the reading that raised it, its extreme, and the expected value",
