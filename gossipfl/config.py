@@ -93,20 +93,20 @@ class NodeConfig(Sensitivity, FormatFields):
         (),
         "Name of a monitored machine; repeatable, or with commas. For a machine named room2, the "
         "sensor room2_air becomes the column air. With several --data files, give the names in "
-        "the same order. Default: the names of several files, or the device's name.",
+        "the same order. Default: the files' names if there are several, and otherwise the "
+        "device's name.",
     )
     row_s: float | None = setting(
         None,
-        "Seconds between two rows that are recorded from live sensors. Default: 60, or the "
-        "interval of the cluster's model if that depends on it, as in anomaly detection. For any "
-        "other cluster that was created with --like FILE, give the interval between that file's "
-        "rows.",
+        "Seconds between two rows that are recorded from live sensors. Default: 60. A model "
+        "that needs a certain interval, as in anomaly detection, sets the default itself. If it "
+        "does not, and the cluster was created with --like FILE, give the interval of that file.",
         optional(gt(0)),
     )
     recording_mb: float = setting(
         50.0,
         "Megabytes of recorded rows to keep. The oldest rows are deleted first, except those that "
-        "have a result.",
+        "have been given a true value.",
         gt(0),
     )
     anomalies: bool = setting(
@@ -221,8 +221,8 @@ class NodeConfig(Sensitivity, FormatFields):
     hide_predictions: bool = setting(
         False,
         "Send no predictions or alarms to viewers such as `gossipfl watch`. By default, viewers "
-        "get them if a node has created the cluster, or if the cluster has --show-predictions. "
-        "Secure aggregation and differential privacy hide them.",
+        "get them. A cluster from `gossipfl cluster create` hides them unless it has "
+        "--show-predictions. Secure aggregation and differential privacy hide them too.",
     )
     require: tuple[str, ...] = setting(
         (),
@@ -241,8 +241,8 @@ class NodeConfig(Sensitivity, FormatFields):
     unused_rows: bool = setting(
         False,
         "Confirm that no device has trained on the present rows with differential privacy. "
-        "Without this flag, their privacy budget counts as spent if this device replaces another, "
-        "or keeps its state in memory.",
+        "A device that replaces another, or keeps its state in memory, otherwise assumes that "
+        "their privacy budget is spent.",
         is_switch=True,
     )
     preset: str = setting(
@@ -273,7 +273,7 @@ class NodeConfig(Sensitivity, FormatFields):
     rule: str | type | None = setting(
         None,
         "Aggregation rule that merges this node's model with the newest one of each neighbour: "
-        "FILE.py:Class, a plug-in's name, or one of `gossipfl seed`. The cluster must use "
+        "FILE.py:Class, a plug-in's name, or a rule of `gossipfl seed`. The cluster must use "
         "--scheme plain, which a new cluster then does automatically. Default: each exchange "
         "averages two models.",
         metavar="NAME",
@@ -281,8 +281,8 @@ class NodeConfig(Sensitivity, FormatFields):
     scheme: str | type | None = setting(
         None,
         "Codec of the cluster's updates, as FILE.py:Class, if it is not installed as a package. A "
-        "new cluster uses this scheme. There it can also be any --scheme of `gossipfl cluster "
-        "define`.",
+        "new cluster uses this scheme. For a new cluster, you can also give any --scheme of "
+        "`gossipfl cluster define`.",
         metavar="NAME",
     )
     interval_s: float | None = setting(
@@ -427,7 +427,8 @@ class NodeConfig(Sensitivity, FormatFields):
     )
     checkpoint_interval_s: float = setting(
         USUAL_CHECKPOINT_S,
-        "Seconds between checkpoints in memory. A crash loses at most this much local training. "
+        "Seconds between checkpoints on a RAM disk. A crash of the node loses at most this much "
+        "local training. "
         "Models above 200 kB are stored less often, in proportion to their size. "
         "With the default value, a model that no longer improves is stored every 32 rounds.",
         gt(0),
@@ -438,8 +439,8 @@ class NodeConfig(Sensitivity, FormatFields):
     rows_max: int = setting(
         100_000,
         "Maximum number of rows to train on, shared by all tasks and machines. If there are more, "
-        "the node keeps a random sample that includes every class. If a single file already has "
-        "more rows at the start, the node keeps up to 128 MiB of them.",
+        "the node keeps a random sample that includes every class. As an exception, it keeps up "
+        "to 128 MiB of a single file that already has more rows at the start.",
         ge(1),
         le(10_000_000),
     )
@@ -455,7 +456,7 @@ class NodeConfig(Sensitivity, FormatFields):
         True,
         "Answer with the device's own model, which learns from this device's labelled rows and "
         "from the shared model. The node never sends it to other devices. With --no-own-models, "
-        "the shared model answers.",
+        "or own_offsets = false in a file, the shared model answers.",
     )
     share_summaries: bool = setting(
         True,

@@ -19,9 +19,10 @@ from gossipfl.tasks.spec import ClusterSpec
 HEAD = """# Settings
 
 A setting is a flag of a command, such as `--interval-s 2`, or a key of its TOML file
-(`--config FILE`), such as `interval_s = 2`. Flags override the file. A flag replaces a
-whole list of the file. The command then names the unused entries at its start, or counts them if
-they can hold secrets. A node can also [save its flags](node.md#saved-settings).
+(`--config FILE`), such as `interval_s = 2`. Flags override the file. If the file has a list
+for a setting, the flag replaces that whole list, and the command prints the entries that it
+ignores. If these can hold secrets, it prints only their number.
+A node can also [save its flags](node.md#saved-settings).
 `scripts/reference` makes this page from the code.
 
 The first sections are settings of `gossipfl node`. [Seeds](#seeds) and [gateways](#gateways) take

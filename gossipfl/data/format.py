@@ -41,13 +41,13 @@ class FormatFields:
     columns: Pairs = setting(
         (),
         "Name that a column of the cluster has in your files; repeatable. With warmth=temp, your "
-        "column temp is the cluster's column warmth. With material=material, other members "
-        "can read the text values of that column, which are otherwise hashed.",
+        "column temp is the cluster's column warmth. A column that you name here, even as "
+        "material=material, has its text values sent to other members without hashing.",
     )
     labels: Pairs = setting(
         (),
-        "Meaning of a label in your files, such as 1=open, or test= to leave its rows out; "
-        "repeatable.",
+        "Meaning of a label in your files, such as 1=open; repeatable. An empty meaning, as in "
+        "'test=', leaves out the rows with that label.",
     )
     unit: Pairs = setting(
         (),

@@ -328,7 +328,8 @@ class ClusterSpec:
         None,
         "Differential privacy: limit of what other members can learn about one row, such as "
         "epsilon=3. Smaller: safer and less accurate. Each node learns each batch of new rows with "
-        "noise. epsilon=3,alone also refuses runs in which nodes share their noise. "
+        "noise. With epsilon=3,alone, a node always adds the full noise itself, and never relies "
+        "on other nodes for a part of it. "
         "epsilon=3,per=day protects all rows of a day together, and learns 30 days at a time. "
         "Default: no limit.",
         metavar="TERMS",
