@@ -224,7 +224,7 @@ def test_a_damaged_store_is_left_to_the_node(state):
     content = bytearray((state / "state.db").read_bytes())
     content[100:] = bytes(len(content) - 100)
     (state / "state.db").write_bytes(content)
-    with pytest.raises(StateError, match="start the node, which mends it, or give --model"):
+    with pytest.raises(StateError, match="start the node, which repairs it, or give --model"):
         find_model(None, state)
 
 
