@@ -103,7 +103,6 @@ def test_repeating_completes_an_interrupted_definition(ok, refused, tmp_path, mo
         write_private(path, content)
 
     monkeypatch.setattr("gossipfl.operator.directory.write_private", write_some)
-    monkeypatch.setattr("gossipfl.operator.ledger.write_private", write_some)
     refused(*command)
     ok(*command)
     assert "Nothing changes" in ok(*DEFINE, *like, "--yes")

@@ -78,7 +78,7 @@ def merge(operator: Operator, mesh: Signed, now_s: float) -> Signed:
         if ours is not None and archive.newest is None and not ledger.is_shared:
             # It was signed here, and has no lineage yet.
             choices = read_present(operator.path / CHOICES, SIGNED_BYTES_MAX)
-            sealed = ours.header.choices or seal_choices(operator.authority, choices)
+            sealed = seal_choices(operator.authority, choices)
             archive.add(sign_lineage(operator.authority, ours.edition, (), sealed))
         for item in mesh.items:
             archive.add(item)
