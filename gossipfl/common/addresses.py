@@ -3,6 +3,7 @@
 They are not parsed as URLs, because `#` is a wildcard of MQTT, and `+` is no blank.
 """
 
+import hashlib
 import os
 import re
 from collections.abc import Sequence
@@ -143,8 +144,6 @@ def stored_text(address: Address) -> str:
     People share the folders that hold it. So a camera's path and query, and the arguments of a
     command, become a hash. Passwords are left out first, because a hash does not hide a weak one.
     """
-    import hashlib  # not before a node has called `postpone_openssl`
-
     if address.scheme not in (*NETWORK_CAMERAS, COMMAND):
         return str(address)
     options = tuple(each for each in address.options if not is_camera_secret(each[0]))

@@ -32,13 +32,8 @@ def unpack_floats(raw: bytes, count: int | None = None) -> Float32Array:
     return found
 
 
-def distinct(labels: NDArray[Any]) -> NDArray[Any]:
-    """`numpy.unique`, which without counts loads NumPy's masked arrays. They take 1 MB."""
-    return np.unique(labels, return_counts=True)[0]
-
-
 def quantiles(values: ArrayLike, shares: Sequence[float]) -> Float64Array:
-    """`numpy.quantile` of finite values, likewise without masked arrays."""
+    """`numpy.quantile` of finite values, with less overhead for each call."""
     ordered = np.sort(values)
     return np.asarray(np.interp(shares, _shares_of_places(len(ordered)), ordered))
 

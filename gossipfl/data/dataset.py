@@ -10,7 +10,7 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.data.recipe import CALENDAR
 from gossipfl.errors import DataError
@@ -215,7 +215,7 @@ def check_trainable(
     """
     has_recordings = dataset.recordings is not None
     found = [type(note)(f"{dataset.source}: {note}") for note in dataset.notes]  # a Doubt stays one
-    if dataset.classification and len(distinct(dataset.targets)) == 1:
+    if dataset.classification and len(np.unique(dataset.targets)) == 1:
         only = int(dataset.targets[0])
         name = repr(classes[only]) if classes else only
         found.append(
@@ -288,7 +288,7 @@ def draw_validation(
 def _draw_rows(dataset: Dataset, fraction: float, rng: np.random.Generator) -> IndexArray:
     groups = [np.arange(len(dataset))]
     if dataset.classification:
-        groups = [np.flatnonzero(dataset.targets == c) for c in distinct(dataset.targets)]
+        groups = [np.flatnonzero(dataset.targets == c) for c in np.unique(dataset.targets)]
     held = []
     for group in groups:
         # Random rounding preserves the expected share also in small classes.

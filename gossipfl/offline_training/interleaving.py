@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, IndexArray, distinct
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.block import ends_with_newest
 
@@ -31,7 +31,7 @@ def is_flattered(rows: Dataset, kept: IndexArray, held: IndexArray) -> bool:
     targets = rows.targets[pairs]
     if not rows.classification:
         return _has_smooth_column(targets.astype(np.float64)) and _has_smooth_column(inputs)
-    classes = distinct(targets.ravel())
+    classes = np.unique(targets.ravel())
     for label in classes:  # what all rows of a class share also holds for new ones
         inputs[targets == label] -= inputs[targets == label].mean(axis=0)
     one_hot = (targets[..., None] == classes).astype(np.float64)

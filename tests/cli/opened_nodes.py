@@ -10,10 +10,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.node.device import Device
 
 # They would change the process for later tests.
-PREPARATIONS = (
-    *("postpone_openssl", "postpone_zeroconf", "keep_kernels_in", "look_for_numba"),
-    "prepare_to_stay",
-)
+PREPARATIONS = ("keep_kernels_in", "look_for_numba", "prepare_to_stay")
 
 
 @pytest.fixture

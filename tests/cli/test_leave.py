@@ -61,7 +61,7 @@ def start(run, home, monkeypatch):
     """Opens the node as `gossipfl node` does, and closes it instead of running it."""
     opened = list[Device]()
     monkeypatch.setattr(Device, "run", lambda device: opened.append(device) or _return())
-    for name in ("prepare_to_stay", "share_free_blocks", "postpone_openssl"):
+    for name in ("prepare_to_stay", "share_free_blocks"):
         monkeypatch.setattr(running, name, lambda: None)
 
     def start_node(*flags: str, learns: bool = False) -> Device | str:

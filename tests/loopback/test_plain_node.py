@@ -1,10 +1,13 @@
 """A real node loads only the code that it uses."""
 
 import re
+import subprocess
+import sys
 from pathlib import Path
 from typing import Final
 
 import numpy as np
+import pytest
 
 from gossipfl.lab.swarm.member import Member
 from gossipfl.lab.swarm.swarm import Swarm, from_files
@@ -67,3 +70,12 @@ def test_the_names_are_those_of_folders_and_files():
     package = Path(__file__).parents[2] / "gossipfl"
     paths = [package.joinpath(*name.split(".")) for name in UNUSED]
     assert not [path for path in paths if not (path.is_dir() or path.with_suffix(".py").exists())]
+
+
+@pytest.mark.long
+def test_a_node_beside_the_key_does_not_load_what_defines_models():
+    program = (
+        "import sys, gossipfl.node.device, gossipfl.operator.duties\n"
+        "print('gossipfl.tasks.manifests' in sys.modules)"
+    )
+    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "False\n"

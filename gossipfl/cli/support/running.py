@@ -19,8 +19,6 @@ from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.errors import GossipFLError
 from gossipfl.node.settings import replaced_lists
 from gossipfl.node.unused_security import find_unused
-from gossipfl.runtime.late_openssl import postpone_openssl, postpone_unused
-from gossipfl.runtime.late_zeroconf import postpone_zeroconf
 from gossipfl.runtime.starting import (
     keep_kernels_in,
     lasting_imports,
@@ -102,11 +100,6 @@ def run_device(
     """
     warn_of_unused(find_unused(settings))
     has_only_data = not any(getattr(settings, name) for name in SOURCES if name != "data")
-    if has_only_data:
-        postpone_openssl()
-        postpone_unused()
-        if settings.mdns:
-            postpone_zeroconf()
     keep_kernels_in(settings.state)
     look_for_numba()
     prepare_to_stay()
@@ -127,10 +120,7 @@ def run_device(
             from gossipfl.node.device import Device
             from gossipfl.node.listeners import Listeners
             from gossipfl.operator.custody import Custody
-            from gossipfl.runtime.late_masks import postpone_masks
 
-        if has_only_data:
-            postpone_masks()
         sinks = _open_sinks(settings, events)
 
         def reopen(config: NodeConfig, joining: "JoinWait | None" = None) -> Device:

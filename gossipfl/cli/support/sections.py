@@ -1,5 +1,6 @@
 """Commands whose options have headings in the help."""
 
+import shutil
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -85,8 +86,6 @@ class SectionedCommand(click.Command):
 
 def fits_terminal(text: str) -> bool:
     """Whether a terminal shows the text without scrolling. True if there is no terminal."""
-    import shutil  # not before a node has called `postpone_unused`
-
     return not sys.stdout.isatty() or text.count("\n") < shutil.get_terminal_size().lines
 
 

@@ -130,7 +130,7 @@ def could_group(values: NDArray[np.floating[Any]]) -> bool:
 def find_offset(values: NDArray[np.float64]) -> float:
     """The number to subtract so that float32 preserves differences between readings. Usually 0."""
     present = values[np.abs(values) <= FLOAT32_MAX]
-    if not (np.abs(present) > OFFSET_MIN).any():  # a median loads NumPy's masked arrays, 1 MB
+    if not (np.abs(present) > OFFSET_MIN).any():
         return 0.0
     middle = float(np.median(present))
     return float(round(middle)) if abs(middle) > OFFSET_MIN else 0.0

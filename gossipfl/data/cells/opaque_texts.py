@@ -6,6 +6,7 @@ guess. A rule can have plain texts and opaque names side by side. A node of rele
 opaque name as one more text.
 """
 
+import hashlib
 import re
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
@@ -33,8 +34,6 @@ def opaque_name(text: str, key: str) -> str:
 
 
 def _hash(content: bytes, key: bytes, person: bytes = b"") -> str:
-    import hashlib  # not before a node has called `postpone_openssl`
-
     return hashlib.blake2b(content, key=key, person=person, digest_size=PART_BYTES).hexdigest()
 
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.dataset import Dataset, moments_of_rows, out_of_reach
 from gossipfl.data.quality.law import WIDTH_MAX
 from gossipfl.data.quality.order import follows_target
@@ -39,7 +39,7 @@ class Block:
         """Like `draw_validation`.  share: of this file. Each class keeps rows for training."""
         classes = _classes_of(rows)
         parts = []
-        for label in map(int, distinct(classes)):
+        for label in map(int, np.unique(classes)):
             places = np.flatnonzero(classes == label)
             # Random rounding preserves the expected share also in small classes.
             count = int(len(places) * share + rng.random())

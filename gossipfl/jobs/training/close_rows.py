@@ -4,7 +4,6 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import distinct
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.runtime.state.saved import Kept
@@ -38,7 +37,7 @@ class CloseRowsNote:
         if rows is None or rows.spans is None:
             return
         times = rows.spans[-ROWS_MAX:, 1]
-        steps = np.diff(distinct(times[np.isfinite(times)]))
+        steps = np.diff(np.unique(times[np.isfinite(times)]))
         if len(steps) < ROWS_MIN or np.median(steps) > CLOSE_S:
             return
         self._is_said = True

@@ -12,7 +12,7 @@ from typing import Final, Self
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, distinct
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.trainer.model_rows import ModelRows
 
@@ -101,7 +101,7 @@ class History:
             kinds += 2 * self.targets[:, 0].astype(np.int64)
         parts = np.empty(len(self), np.int64)
         first = 0
-        for kind in distinct(kinds):
+        for kind in np.unique(kinds):
             places = np.flatnonzero(kinds == kind)
             stretches = min(len(places), PARTS)
             parts[places] = (first + np.arange(len(places)) * stretches // len(places)) % PARTS

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float32Array, IndexArray, Mask, distinct
+from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.rehearsal.summary import NO_CLASS, ROWS_MIN, Summary, summarise
 
@@ -107,7 +107,7 @@ def sample_places(rows: Dataset, places: IndexArray, rng: np.random.Generator) -
 def _find_groups(rows: Dataset, places: IndexArray, rng: np.random.Generator) -> list[_Group]:
     """The leaves of a regression tree for inputs and values, with a root for each class."""
     labels = _labels(rows, places)
-    groups = [_sampled_group(rows, places[labels == label], rng) for label in distinct(labels)]
+    groups = [_sampled_group(rows, places[labels == label], rng) for label in np.unique(labels)]
     most = min(GROUPS_MAX, MEANS_MAX // rows.features.shape[1])
     if not 0 < len(groups) < most:
         return groups

@@ -9,19 +9,15 @@ from gossipfl.common.addresses import Address
 from gossipfl.common.listing import first_names
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, Unreachable
-from gossipfl.runtime.late_openssl import import_asyncio
 from gossipfl.sources.live.driver import Details, Driver, Sink
+from gossipfl.sources.modbus.link import Link, link_for
 from gossipfl.sources.modbus.places import Ambiguous
 from gossipfl.sources.modbus.register_file import REGISTERS_MAX, RegisterFile
 from gossipfl.sources.modbus.registers import Register
 from gossipfl.sources.modbus.settings import OPTIONS, Settings
-
-import_asyncio()  # before pymodbus does, which would load OpenSSL
-
-from gossipfl.sources.modbus.link import Link, link_for  # noqa: E402
-from gossipfl.sources.modbus.survey import spans_to_survey, survey  # noqa: E402
-from gossipfl.sources.modbus.trial import Trial  # noqa: E402
-from gossipfl.sources.modbus.unit import COMPARE, Unit  # noqa: E402
+from gossipfl.sources.modbus.survey import spans_to_survey, survey
+from gossipfl.sources.modbus.trial import Trial
+from gossipfl.sources.modbus.unit import COMPARE, Unit
 
 # A fault that has returned counts as healed after this time, so that a busy device gets few lines.
 CALM_S: Final = 300.0

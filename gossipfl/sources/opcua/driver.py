@@ -7,7 +7,6 @@ import trio
 
 from gossipfl.common.addresses import Address
 from gossipfl.errors import ConfigError
-from gossipfl.runtime.late_openssl import import_asyncio
 from gossipfl.sources.live.driver import Driver, Sensor, Sink
 from gossipfl.sources.opcua.settings import OPTIONS, Settings
 
@@ -27,7 +26,6 @@ class OpcUaDriver(Driver):
 
     async def run(self, sink: Sink) -> None:
         password = self.secret() if self.address.user else None
-        import_asyncio()
         # In a thread, because asyncua takes a second to import, and far more on small devices.
         reader = await trio.to_thread.run_sync(import_module, f"{__package__}.reader")
         await reader.read_server(self._settings, password, sink, self._sensors)

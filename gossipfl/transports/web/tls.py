@@ -1,6 +1,5 @@
 """TLS over any stream, as the client."""
 
-# Annotations must not load OpenSSL, see runtime/late_openssl.py.
 import hashlib
 import os
 import ssl

@@ -1,8 +1,6 @@
 """Against a real pymodbus server."""
 
 import re
-import subprocess
-import sys
 
 import pytest
 from click.testing import CliRunner
@@ -113,12 +111,3 @@ def test_data_show_without_a_file_shows_all_types_and_a_file_that_works(tmp_path
 def test_a_wrong_address_gets_a_remedy(address, remedy):
     with pytest.raises(ConfigError, match=remedy):
         open_driver(parse_source_address(address))
-
-
-@pytest.mark.long
-def test_the_driver_does_not_load_openssl():
-    code = (
-        "from gossipfl.runtime.late_openssl import postpone_openssl; postpone_openssl()\n"
-        "import sys, gossipfl.sources.modbus.driver; print('_ssl' in sys.modules)"
-    )
-    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "False\n"

@@ -2,8 +2,6 @@
 
 import re
 import struct
-import subprocess
-import sys
 
 import pytest
 import trio
@@ -308,19 +306,6 @@ async def test_restarts_end_the_session_and_never_lower_the_security(plc):
     assert "could read the password" in await failure_of(with_user(plc), Untrusted)
     plc.stop()
     plc.start()
-
-
-def test_encryption_works_in_a_process_that_has_postponed_openssl(plc):
-    code = (
-        "from gossipfl.runtime.late_openssl import postpone_openssl; postpone_openssl()\n"
-        "import sys, trio; from tests.sources.live.sink import connected\n"
-        "async def read():\n"
-        "    async with connected(sys.argv[1]) as sink: await sink.until(lambda: sink.readings)\n"
-        "trio.run(read)"
-    )
-    address = f"{with_user(plc)}?server_certificate={plc.certificate}"
-    ran = subprocess.run([sys.executable, "-c", code, address], capture_output=True, text=True)
-    assert (ran.returncode, ran.stderr) == (0, "")
 
 
 async def test_the_server_gets_only_reading_requests(plc, monkeypatch):

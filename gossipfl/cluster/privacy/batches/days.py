@@ -17,7 +17,7 @@ from gossipfl.cluster.privacy.batches.new_rows import LEFT_SHARE_MIN
 from gossipfl.cluster.privacy.ledger import BATCH, OF_DAYS, Entry, Span
 from gossipfl.cluster.privacy.noise import RandomBytes, blurred
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
-from gossipfl.common.arrays import IndexArray, Mask, distinct
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import file_number
 from gossipfl.data.known_rows import Keys
@@ -186,7 +186,7 @@ class NewDays:
         cost = COUNT_SHARE * self._share
         self.pay(COUNT, cost, among)
         sigma = 1 / math.sqrt(cost)
-        exact = np.array([len(distinct(days[self.choose(days, among)]))], np.float64)
+        exact = np.array([len(np.unique(days[self.choose(days, among)]))], np.float64)
         noised = float(blurred(exact, sigma, self._random_bytes)[0])
         count = round(noised) if noised >= CLEAR_COUNT * sigma else 0
         self._write(count=[among.first, among.end, count])

@@ -13,7 +13,7 @@ import numpy as np
 from attrs import define
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import IndexArray, Mask, distinct, runs
+from gossipfl.common.arrays import IndexArray, Mask, runs
 from gossipfl.common.durations import WORDS, describe_duration
 from gossipfl.common.time_units import DAY_S, HOUR_S, WEEK_S
 from gossipfl.data.cleaning.timeline import Timeline
@@ -142,7 +142,7 @@ class StuckInputs(Check):
         others = rows.features[spread(np.flatnonzero(~is_stuck))]
         if not (is_harmed and law.relies_on(others, lane.place)):
             return None
-        numbers = distinct(readings[is_stuck])
+        numbers = np.unique(readings[is_stuck])
         frozen_since = np.inf
         if is_stuck[-1] and rows.stamps is not None:
             frozen_since = moments_of_rows(rows)[newest_start]
@@ -180,7 +180,7 @@ def _constant_runs(readings: Numbers) -> Iterator[tuple[int, int]]:
 
 def _flickering_runs(readings: Numbers) -> Iterator[tuple[int, int]]:
     """The same for runs in which only the last digit changes. These runs can overlap."""
-    sample = distinct(readings[spread(np.arange(len(readings)))])
+    sample = np.unique(readings[spread(np.arange(len(readings)))])
     margin = len(sample) // 20
     width = FLICKER_WIDTH * (float(sample[-1 - margin]) - float(sample[margin]))
     if not width > 0:

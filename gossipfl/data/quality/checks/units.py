@@ -14,7 +14,7 @@ import numpy as np
 from attrs import evolve, frozen
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float64Array, distinct
+from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.dataset import Dataset
@@ -170,7 +170,7 @@ class Units(Check):
         # If a quantity is known and none of its units fits, the machine differs.
         is_unknown = column.is_odd and not _units_of(column.lane)
         # A missing class explains other readings.
-        is_usual = not rows.classification or len(distinct(rows.targets)) == self._schema.outputs
+        is_usual = not rows.classification or len(np.unique(rows.targets)) == self._schema.outputs
         may_ask = is_new and len(rows) >= SETTLED_ROWS and rows.is_labelled and self._labels
         if may_ask and (is_named or (is_usual and self._has_effect(column, rows))):
             yield Cause.OTHER_UNIT
@@ -284,7 +284,7 @@ class _Column:
 
     def is_usual_in_some(self, classes: NDArray[Any]) -> bool:
         """Whether the rows of some classes are like the cluster's, which may lack the rest."""
-        parts = [self.readings[classes == code] for code in distinct(classes)]
+        parts = [self.readings[classes == code] for code in np.unique(classes)]
         parts.sort(key=lambda part: float(np.abs(part).mean()), reverse=self.times < 1)
         firsts = (np.concatenate(parts[:count]) for count in range(1, len(parts)))
         sizes = (np.array([first.mean(), first.std()]) for first in firsts if np.ptp(first))

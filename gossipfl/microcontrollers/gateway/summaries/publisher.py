@@ -4,7 +4,6 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import distinct
 from gossipfl.data.transforms.coarse import FLOAT32_MAX
 from gossipfl.jobs.running import RunningJob
 from gossipfl.jobs.training.remembering import secret_rng
@@ -92,7 +91,7 @@ class ChipSummaries:
         features = np.clip(readings, -FLOAT32_MAX, FLOAT32_MAX).astype(np.float32)
         rng = secret_rng(self._environment)
         summaries = []
-        for label in distinct(uploads.labels):
+        for label in np.unique(uploads.labels):
             rows = features[uploads.labels == label]
             newest = rows[-UPLOADED_MAX:]
             summaries.append(summarise(newest, newest[:, :0], int(label), len(rows), rng))
