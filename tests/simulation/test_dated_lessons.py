@@ -3,9 +3,14 @@
 from datetime import UTC, datetime
 
 import pytest
+import trio
 
+from gossipfl.data.format import PLAIN
+from gossipfl.data.schema_inference.choices import Choices
+from gossipfl.jobs.calls.reading import Reader
 from gossipfl.learning.rehearsal.memory import Memory
 from gossipfl.runtime.state.maintenance import MaintenanceFile
+from gossipfl.tasks.reading import propose_schema
 from tests.simulation.cluster import until
 from tests.simulation.test_lessons import ask, call, cluster, hall, kept, rooms, schema_of, teach
 
@@ -120,3 +125,39 @@ async def test_maintenance_leaves_it_out_by_its_time(autojump_clock, cluster, ha
         cluster.start(hall)
         await until(lambda: schema_of(hall), within_s=5)
         assert len(kept(hall)) == 28
+
+
+def write_log(cluster, rng):
+    """Its power is 50 before noon, and 80 afterwards."""
+    rows = (
+        f"{JUNE_S + 3600 * hour},{rng.uniform(-5, 15):.2f},{rng.normal(50 + hour % 24 // 12 * 30)}"
+        for hour in range(300)
+    )
+    path = cluster.folder / "hall.csv"
+    path.write_text("\n".join(["time,outdoor,power", *rows, ""]))
+    return path
+
+
+async def test_a_node_with_a_log_keeps_its_date(autojump_clock, cluster, rng):
+    hall = cluster.found_by("hall", target="power", data=str(write_log(cluster, rng)))
+    history = measured(rooms(rng, 5))
+    async with cluster.open():
+        await until(lambda: schema_of(hall), within_s=60)
+        await teach(hall, history[:4] + rooms(rng, 1))
+        await trio.sleep(30)
+        await ask(hall, history[4]["readings"], id="late")
+        await cluster.stop(hall)
+        cluster.start(hall)
+        await teach(hall, [{"id": "late", "value": 50}])
+        assert await withdraw(hall, since=now_of(hall) - 600, until=now_of(hall) + 1) == 1
+        assert await withdraw(hall, since=JUNE_S, until=JUNE_S + 4 * 3600) == 5
+
+
+def test_the_time_of_day_is_that_of_the_measurement(cluster, rng):
+    choices = Choices(clock=("day",))
+    schema = propose_schema(write_log(cluster, rng), ("power",), choices=choices).schema
+    rows = [
+        {"outdoor": 5, name: "2024-07-01T18:00:00Z"} for name in ("time", "measured_at", "sold")
+    ]
+    stated, sampled, other = Reader(schema, PLAIN).read(rows, None, JUNE_S).inputs.tolist()
+    assert stated == sampled != other

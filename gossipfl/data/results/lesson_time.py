@@ -3,19 +3,19 @@
 It is the first of these:
 
 1. `Result.time_s`, which the call has stated.
-2. A date among the stored readings. One under a name such as `measured_at` precedes the others,
-   and one of another event, such as `best_before`, never counts.
+2. `Result.date_s`, a date among its readings. One under a name such as `measured_at` precedes the
+   others, and one of another event, such as `best_before`, never counts.
 3. The moment of the call.
 
 All other names count, because a history that passed for undated would be deleted by a withdrawal
-of the last minutes. The rule is applied to the stored lessons, so it holds for all of them.
+of the last minutes. `jobs/calls/times.py` finds the first two when a lesson arrives.
 """
 
 import math
 import re
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 from gossipfl.common.time_units import DAY_S
@@ -29,8 +29,14 @@ from gossipfl.data.records.keys import TIME, UNIX_S_MIN, why_no_reading
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import DataError
 
+# Values of `Result.date_s`. A doubtful date can be in two months, or is a future one under a name
+# that does not say what it is.
+NO_DATE: Final = 0
+DOUBTFUL: Final = -1
 # Later dates, such as 9999-12-31, mean "never".
 _NEVER_S: Final = 2.0**33
+# Longer texts are no dates, and must not fill the cache.
+_WRITTEN_MAX: Final = 100
 _OTHER_EVENT: Final = re.compile(
     r"\b(?:best ?(?:before|by)|(?:use|sell) ?by|bbd|mhd|exp|due|deadline|valid (?:until|to|thru)"
     r"|next|dob|born|built|sun ?(?:rise|set))\b|\b(?:expir|haltbar|warrant|birth|install|commission"
@@ -45,34 +51,44 @@ def lesson_time(lesson: Result, zone: ZoneInfo | None) -> float:
 
 
 def find_own_time(lesson: Result, zone: ZoneInfo | None) -> float | None:
-    """The Unix time that it states or has among its readings, or None.
-
-    It is NaN for a doubtful date: one that can be in two months, or a future one under a name that
-    does not say what it is.  zone: of times without an offset; None for the system's.
-    """
+    """Its Unix time if it is stated or dated, NaN for a doubtful date, and otherwise None."""
     if lesson.time_s is not None or not lesson.readings:
         return lesson.time_s
-    cells = {key: cell for key, cell in lesson.readings[-1].items() if _can_date(key, cell)}
+    date_s = lesson.date_s
+    if date_s is None:
+        date_s, _ = find_date(lesson.readings[-1], lesson.since_s, zone)
+    return math.nan if date_s == DOUBTFUL else date_s or None
+
+
+def find_date(row: Mapping[str, Any], now_s: float, zone: ZoneInfo | None) -> tuple[float, bool]:
+    """The `Result.date_s` of a row, and whether its name says that the readings were taken then.
+
+    zone: of times without an offset; None for the system's.
+    """
+    cells = {key: cell for key, cell in row.items() if _can_date(key, cell)}
     if not cells:
-        return None
-    named = [*sample_keys(tuple(cells)), *(x for x in cells if why_no_reading(x, "") == TIME)]
+        return NO_DATE, False
+    sampled = sample_keys(tuple(cells))
+    named = [*sampled, *(x for x in cells if why_no_reading(x, "") == TIME)]
     texts_first = sorted(cells, key=lambda key: not isinstance(cells[key], str))
-    doubtful_s = None
+    date_s = NO_DATE
     for key in (*named, *texts_first):
-        time_s = _read_date(cells[key], cells, lesson.since_s, zone)
+        time_s = _read_date(cells[key], cells, now_s, zone)
         if time_s is None:
             continue
-        if key in named or not time_s > lesson.since_s + DAY_S:
-            return time_s
-        doubtful_s = math.nan
-    return doubtful_s
+        if not math.isnan(time_s) and (key in named or time_s <= now_s + DAY_S):
+            return time_s, key in sampled
+        date_s = DOUBTFUL
+        if math.isnan(time_s):
+            break
+    return date_s, False
 
 
-def _can_date(key: str, cell: Cell) -> bool:
+def _can_date(key: str, cell: object) -> bool:
     if isinstance(cell, str):
-        is_written = _parse(cell) is not None
-    elif cell is not None and cell >= UNIX_S_MIN:
-        is_written = is_moment(cell) and why_no_reading(key, cell) == TIME
+        is_written = len(cell) <= _WRITTEN_MAX and _parse(cell) is not None
+    elif isinstance(cell, int | float) and cell >= UNIX_S_MIN:
+        is_written = is_moment(cell) and why_no_reading(key, float(cell)) == TIME
     else:
         return False
     return is_written and not _is_other_event(key)

@@ -29,6 +29,8 @@ class Result(NamedTuple):
     spellings: the names and units of its readings, and of its values; see `write_spelling`.
     time_s: the Unix time that the caller has stated for the readings. None if it has stated none.
     as_given: the fields of `AsGiven`. Empty for the lessons of release 0.10 and earlier.
+    date_s: see `lesson_time.py`. None for the lessons of release 0.12 and earlier, whose stored
+        readings are searched instead.
     """
 
     since_s: float
@@ -41,6 +43,7 @@ class Result(NamedTuple):
     spellings: tuple[str, ...] = ()
     time_s: float | None = None
     as_given: tuple[int, ...] = ()
+    date_s: float | None = None
 
     @property
     def key(self) -> Key:

@@ -20,7 +20,6 @@ from gossipfl.jobs.calls.lessons import (
     Wait,
     describe_misnamed,
     find_ignored,
-    find_time,
     has_readings,
     mark_question,
     note_overflows,
@@ -42,6 +41,7 @@ from gossipfl.jobs.calls.requests import (
     read_truth,
 )
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
+from gossipfl.jobs.calls.times import find_time
 from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.calls.with_model import WithModel
 from gossipfl.jobs.calls.without_model import WithoutModel
@@ -134,7 +134,8 @@ class Endpoint:
         try:
             return self._to_keep(question, read_inputs, reader.spelling, now_s, jump)
         except Refusal:  # it has been answered, so the model's own inputs are valid
-            return Asked(read_inputs(), now_s, reader.spelling, question.time_s)
+            found = find_time(question.rows[-1], question.time_s, now_s, reader.zone)
+            return Asked(read_inputs(), now_s, reader.spelling, found.time_s, (), found.date_s)
 
     async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
         """is_quick: answer in the event loop, because a thread would take longer than the model."""
@@ -214,11 +215,11 @@ class Endpoint:
         jump: see `NodeStart.find_jump`. Default: the present one.
         """
         stage = self._stage
-        rows = stage.rows_to_store(question, read_inputs)
-        time_s, _ = find_time(question, stage.given.zone)
+        found = find_time(question.rows[-1], question.time_s, now_s, stage.given.zone)
+        rows = stage.rows_to_store(question, found, read_inputs)
         jump = jump or self._context.environment.start.find_jump(now_s)
         as_given = mark_question(question, stage.targets, stage.given.zone, jump)
-        return Asked(rows, now_s, spelling, time_s, as_given)
+        return Asked(rows, now_s, spelling, found.time_s, as_given, found.date_s)
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         """Returns when the results are on the disk."""

@@ -3,11 +3,11 @@
 import math
 import re
 from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
 from typing import Any, Final, NamedTuple
+from zoneinfo import ZoneInfo
 
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names, find_name, is_missing
@@ -20,13 +20,8 @@ from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.reading import Reader
-from gossipfl.jobs.calls.requests import (
-    Question,
-    Truth,
-    read_question,
-    read_time,
-    read_written_time,
-)
+from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_written_time
+from gossipfl.jobs.calls.times import FoundTime, find_time
 from gossipfl.sources.lessons.calls.rows import is_date
 from gossipfl.sources.lessons.results.store import Overflow
 
@@ -97,7 +92,11 @@ def read_cell(value: object) -> float | str:
 
 
 def all_readings(
-    question: Question, targets: Sequence[str], given: FileFormat, inputs: Collection[str] = ()
+    question: Question,
+    found: FoundTime,
+    targets: Sequence[str],
+    given: FileFormat,
+    inputs: Collection[str] = (),
 ) -> Row:
     """The numbers, switches and short texts of its newest row, since a later model can use any.
 
@@ -106,16 +105,15 @@ def all_readings(
     readings = question.rows[-1]
     if len(readings) > READINGS_MAX:
         raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
-    time_s, clock = find_time(question, given.zone)
     names = _choose_names((*readings,), (*targets, *given.left_out))
-    row = _take_readings(readings, names, clock)
+    row = _take_readings(readings, names, found.key)
     if question.parts:
         row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
         raise Refusal(
             "readings", "a lesson needs one that is a number, a switch or a short text", UNFIT
         )
-    return row if time_s is None else {**row, MOMENT: time_s}
+    return row if found.taken_s is None else {**row, MOMENT: found.taken_s}
 
 
 def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
@@ -128,18 +126,17 @@ def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
 
 
 def mark_question(
-    question: Question, targets: Sequence[str], zone: tzinfo | None, jump: tuple[int, int]
+    question: Question, targets: Sequence[str], zone: ZoneInfo | None, jump: tuple[int, int]
 ) -> AsGiven:
     """Its newest row before any setting applies.  jump: see `NodeStart.find_jump`."""
     readings = question.rows[-1]
     key = time_key(readings)
     # A Unix time can come as a text. `as_meant` remembers texts, so it gets no long one.
     if key is not None and isinstance(readings[key], str) and len(readings[key]) <= TEXT_MAX:
-        timed = question._replace(rows=[{**readings, key: as_meant(readings[key])}])
-        if find_time(timed, zone)[1] is not None:
-            question = timed
-            readings = timed.rows[-1]
-    clock = None if key is None else find_time(question, zone)[1]
+        timed = {**readings, key: as_meant(readings[key])}
+        if _find_clock(timed, zone) is not None:
+            readings = timed
+    clock = _find_clock(readings, zone)
     written_s = question.written_s
     if written_s is None and clock is not None:
         written_s = read_written_time(readings, clock)
@@ -194,7 +191,7 @@ def describe_misnamed(question: Question, reader: Reader, targets: Sequence[str]
 
 def _find_meant(question: Question, targets: Sequence[str], given: FileFormat) -> set[str | None]:
     """The keys that are meant to be no inputs."""
-    _, clock = find_time(question, given.zone)
+    clock = _find_clock(question.rows[-1], given.zone)
     return {clock, *map(Names(question.rows[-1]).find, (*targets, *given.left_out))}
 
 
@@ -204,14 +201,9 @@ def _has_content(value: object) -> bool:
     return value is not None and not (isinstance(value, float) and math.isnan(value))
 
 
-def find_time(question: Question, zone: tzinfo | None) -> tuple[float | None, str | None]:
-    """The Unix time that it states, and the key of a time among its readings."""
-    readings = question.rows[-1]
-    if (clock := time_key(readings)) is not None:
-        with suppress(Refusal):  # it is a reading, such as the seconds in an oven
-            stated_s = read_time(readings, clock, zone)
-            return question.time_s or stated_s, clock
-    return question.time_s, None
+def _find_clock(readings: Document, zone: ZoneInfo | None) -> str | None:
+    """The key of a reading that states their time."""
+    return time_key(readings) and find_time(readings, None, 0.0, zone).key
 
 
 def _take_readings(readings: Document, names: Sequence[str], clock: str | None) -> Row:

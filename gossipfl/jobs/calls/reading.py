@@ -31,6 +31,7 @@ from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.nested import FOR_SEVERAL_ROWS
 from gossipfl.jobs.calls.plans import Plan, Plans, Spelling
 from gossipfl.jobs.calls.requests import Question, read_readings, read_time
+from gossipfl.jobs.calls.times import find_time
 from gossipfl.jobs.calls.values import SCALARS, as_json
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.cells import GAP, TOO_LARGE
@@ -106,7 +107,7 @@ class Reader:
                 row, plan, cells = self._read_row(given)
                 time_s = None
                 if needs_times:
-                    time_s = (times_s and times_s[place]) or self._stated_time(row) or now_s
+                    time_s = self._time_of(row, times_s[place] if times_s else None, now_s)
                     for column in self._clocks:
                         cells[column] = local_seconds(time_s, self.zone)
             except Refusal as refusal:
@@ -249,7 +250,7 @@ class Reader:
             raise self._without_readings()
         if self._plans.needs_times:
             step_s = self.schema.step_s or (self.schema.grid.step_s if self.schema.grid else 1.0)
-            time_s = question.time_s or self._stated_time(question.rows[-1]) or now_s
+            time_s = self._time_of(question.rows[-1], question.time_s, now_s)
             for age, row in enumerate(reversed(rows)):
                 row[MOMENT] = time_s - age * step_s
         return [*rows], plan
@@ -286,10 +287,15 @@ class Reader:
                 reason = f"its unit {unit!r} is unknown: give it in {lane.unit}"
                 raise Refusal(f"readings.{lane.key}", reason, UNFIT)
 
-    def _stated_time(self, row: Document) -> float | None:
-        """A whole row of a log has its time among its readings."""
+    def _time_of(self, row: Document, time_s: float | None, now_s: float) -> float:
+        """A whole row of a log has its time among its readings. Raises Refusal."""
         key = time_key(row)
-        return None if key is None or key in self.inputs else read_time(row, key, self.zone)
+        if time_s or key in self.inputs:
+            return time_s or now_s
+        found = find_time(row, None, now_s, self.zone)
+        if key is not None and found.key is None:
+            read_time(row, key, self.zone)  # says why it is no time
+        return found.taken_s or now_s
 
     def _without_readings(self) -> Refusal:
         pairs = self.written_names.items()

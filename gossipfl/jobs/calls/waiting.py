@@ -6,6 +6,7 @@ from http import HTTPStatus
 from typing import Final, NamedTuple
 
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
+from gossipfl.data.results.lesson_time import NO_DATE
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.jobs.calls.limits import WAITING_MAX, WAITING_READINGS_MAX, Refusal
 from gossipfl.sources.lessons.results.lot_index import LotIndex
@@ -23,13 +24,14 @@ Learnt = Mapping[str, Lot]
 
 
 class Asked(NamedTuple):
-    """The checked readings of a call.  time_s, as_given: see `Result`."""
+    """The checked readings of a call.  time_s, as_given, date_s: see `Result`."""
 
     rows: Sequence[Row]
     now_s: float
     spelling: str = ""
     time_s: float | None = None
     as_given: tuple[int, ...] = ()
+    date_s: float = NO_DATE
 
 
 class Reuse(NamedTuple):
@@ -121,6 +123,7 @@ class WaitingIds:
             spellings=(asked.spelling,) if asked.spelling else (),
             time_s=asked.time_s,
             as_given=asked.as_given,
+            date_s=asked.date_s,
         )
 
     def begin_call(self) -> None:

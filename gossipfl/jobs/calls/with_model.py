@@ -39,6 +39,7 @@ from gossipfl.jobs.calls.requests import (
     Truth,
     has_local_time,
 )
+from gossipfl.jobs.calls.times import FoundTime, find_time
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.lessons.calls.examples import lesson_readings_needed
 from gossipfl.sources.lessons.calls.spelling import write_spelling
@@ -213,15 +214,18 @@ class WithModel:
         if self._source.is_live and reader.schema.has_sparse_rows and len(question.rows) == 1:
             unnamed, _ = reader.find_misnamed(question.rows[0])
             if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
-                return [all_readings(question, self.targets, self.given)]
+                found = find_time(question.rows[0], question.time_s, now_s, self.given.zone)
+                return [all_readings(question, found, self.targets, self.given)]
         return reader.check(question, now_s)
 
-    def rows_to_store(self, question: Question, read_inputs: Callable[[], list[Row]]) -> list[Row]:
+    def rows_to_store(
+        self, question: Question, found: FoundTime, read_inputs: Callable[[], list[Row]]
+    ) -> list[Row]:
         """With the readings that the model lacks, unless a file says which columns there are."""
         if self._source.is_live and len(question.rows) == 1:
             inputs = read_inputs()[0] if question.parts else ()
             with suppress(Refusal):  # the model's own inputs are valid
-                row = all_readings(question, self.targets, self.given, inputs)
+                row = all_readings(question, found, self.targets, self.given, inputs)
                 return [with_numbers(row, read_inputs)]
         return read_inputs()
 

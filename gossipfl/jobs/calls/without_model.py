@@ -29,6 +29,7 @@ from gossipfl.jobs.calls.requests import (
     Question,
     Truth,
 )
+from gossipfl.jobs.calls.times import FoundTime
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.lessons.calls.copies import remove_from_copies
 from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path
@@ -154,10 +155,12 @@ class WithoutModel:
                 return self.reader().check(question, now_s)
         return [{}]
 
-    def rows_to_store(self, question: Question, read_inputs: Callable[[], list[Row]]) -> list[Row]:
+    def rows_to_store(
+        self, question: Question, found: FoundTime, read_inputs: Callable[[], list[Row]]
+    ) -> list[Row]:
         if len(question.rows) > 1:
             raise Refusal("readings", f"{NO_MODEL}. Until then, give one row", UNAVAILABLE)
-        return [all_readings(question, self.targets, self.given, read_inputs()[-1])]
+        return [all_readings(question, found, self.targets, self.given, read_inputs()[-1])]
 
     def read_values(self, value: object) -> tuple[Cell, ...]:
         return tuple(map(read_cell, name_values(value, self.targets).values()))

@@ -48,3 +48,8 @@ def test_a_future_date_under_an_unknown_name_is_doubtful():
 )
 def test_no_text_makes_it_fail(text):
     assert math.isfinite(lesson_time(lesson({"date": text}), None))
+
+
+def test_the_stored_date_counts_whatever_the_zone_becomes():
+    dated = lesson({"measured_at": "2024-06-01T00:00:00"})._replace(date_s=JUNE_S)
+    assert lesson_time(dated, ZoneInfo("Asia/Tokyo")) == JUNE_S

@@ -18,6 +18,7 @@ from gossipfl.jobs.calls.limits import READINGS_MAX
 from gossipfl.jobs.calls.nested import flatten_row
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import read_question
+from gossipfl.jobs.calls.times import find_time
 
 
 @pytest.mark.parametrize(
@@ -65,7 +66,7 @@ def test_a_lesson_names_the_readings_that_it_loses():
     request = {"value": row, "id": 7}
     assert has_readings(request, ["y"])
     question, value = read_lesson(request, ["y"], None)
-    kept = all_readings(question, ["y"], PLAIN)
+    kept = all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN)
     assert value == {"y": 1}
     assert find_ignored(question, kept, ["y"], PLAIN) == ["note", "huge", "none"]
 
@@ -80,14 +81,17 @@ def test_a_lesson_names_the_readings_that_it_loses():
 )
 def test_an_object_beside_plain_readings_adds_no_input(plain, inputs, names, ignored):
     question = read_question({"readings": plain | {"radio": {"level": 3, "noise": 4}}}, None)
-    kept = all_readings(question, ["y"], PLAIN, inputs)
+    kept = all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN, inputs)
     assert [*kept] == names
     assert find_ignored(question, kept, ["y"], PLAIN) == ignored
 
 
 def test_a_wrapped_message_keeps_all_its_readings():
     question = read_question({"readings": {"data": {"a": 1, "weather": {"wind": 2}}}}, None)
-    assert all_readings(question, ["y"], PLAIN) == {"a": 1, "weather.wind": 2}
+    assert all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN) == {
+        "a": 1,
+        "weather.wind": 2,
+    }
 
 
 def test_the_values_of_several_targets_are_no_row():

@@ -11,6 +11,7 @@ from gossipfl.jobs.calls.lessons import all_readings, with_numbers
 from gossipfl.jobs.calls.limits import Refusal
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import has_local_time, read_question, read_time
+from gossipfl.jobs.calls.times import find_time
 from gossipfl.sources.live.columns import Columns
 from gossipfl.sources.live.rows import Row
 from tests.sources.live.bench import Bench
@@ -69,7 +70,7 @@ def test_a_batch_in_an_object_still_gives_its_newest_values():
 )
 def test_a_lesson_keeps_the_meaning_of_a_stated_unit(value, stored):
     question = read_question({"readings": {AIR: value}}, None)
-    row = all_readings(question, ["y"], PLAIN)
+    row = all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN)
     assert with_numbers(row, lambda: reader_of().check(question, 2e9)) == pytest.approx(stored)
 
 

@@ -1,0 +1,36 @@
+"""Finds the time of a request's readings. A lesson stores the result."""
+
+from contextlib import suppress
+from typing import NamedTuple
+from zoneinfo import ZoneInfo
+
+from gossipfl.data.records.documents.layouts import time_key
+from gossipfl.data.results.lesson_time import NO_DATE, find_date
+from gossipfl.jobs.calls.limits import Document, Refusal
+from gossipfl.jobs.calls.requests import read_time
+
+
+class FoundTime(NamedTuple):
+    """time_s, date_s: see `Result`.  key: of the reading that states the time.
+
+    taken_s: when the readings were certainly taken, for inputs such as the time of day.
+    """
+
+    time_s: float | None
+    taken_s: float | None
+    key: str | None = None
+    date_s: float = NO_DATE
+
+
+def find_time(
+    row: Document, time_s: float | None, now_s: float, zone: ZoneInfo | None
+) -> FoundTime:
+    """row: the newest of a request.  time_s: the request's "time"."""
+    if (key := time_key(row)) is not None:
+        with suppress(Refusal):  # it is a reading, such as the seconds in an oven
+            stated_s = read_time(row, key, zone)
+            return FoundTime(time_s or stated_s, time_s or stated_s, key)
+    if time_s is not None:
+        return FoundTime(time_s, time_s)
+    date_s, is_of_sample = find_date(row, now_s, zone)
+    return FoundTime(None, date_s if is_of_sample else None, date_s=date_s)
