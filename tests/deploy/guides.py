@@ -1,6 +1,8 @@
 """Runs the commands of the guides to installation and deployment as they are written."""
 
+import json
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -87,3 +89,35 @@ def shell(folder: Path, *commands: str, inside: tuple[str | Path, ...] = ()) -> 
     print(done.stdout)
     assert done.returncode == 0
     return done.stdout
+
+
+def offer_python(folder: Path, program: str, seen_at: Path | None = None) -> Path:
+    """Makes a stand-in for uv's downloads. Returns the file for UV_PYTHON_DOWNLOADS_JSON_URL.
+
+    program: the Python 3.14 that the only download starts.
+    seen_at: the path of the folder on the system that runs uv.
+    """
+    content = folder / "python"
+    library = content / "lib/python3.14"
+    library.mkdir(parents=True)
+    header = "# system configuration generated and used by the sysconfig module"  # uv requires it
+    (library / "_sysconfigdata__linux.py").write_text(f"{header}\nbuild_time_vars = {{}}\n")
+    launcher = content / "bin/python3.14"
+    launcher.parent.mkdir()
+    launcher.write_text(f'#!/bin/sh\nexec "{program}" "$@"\n')
+    launcher.chmod(0o755)
+    shutil.make_archive(str(content), "gztar", folder, content.name)
+    major, minor, patch = sys.version_info[:3]
+    download = {
+        "name": "cpython",
+        "arch": {"family": platform.machine(), "variant": None},
+        "os": "linux",
+        "libc": "gnu",
+        "major": major,
+        "minor": minor,
+        "patch": patch,
+        "url": ((seen_at or folder) / "python.tar.gz").as_uri(),
+    }
+    listing = folder / "downloads.json"
+    listing.write_text(json.dumps({"stand-in": download}))
+    return listing
