@@ -14,6 +14,8 @@ from tests.node.stored import comparable
 from tests.runtime.state.test_migration import set_format
 
 ARCHIVES = sorted(HERE.glob("*.tar.*"))
+# Releases before 0.12 all wrote the oldest format.
+FORMATS = {"twelfth.tar.xz": 6}
 CONVERTED = {"alarms", "own networks", "own mixture", "anomalies", "fleet"}
 
 
@@ -27,7 +29,7 @@ def test_the_steps_change_only_what_they_convert(archive, tmp_path):
             assert read_format(db, path) == FORMAT
             after = load(db, path)
         with open_for_reading(path) as db:
-            assert read_format(db, path) == OLDEST_FORMAT
+            assert read_format(db, path) == FORMATS.get(archive.name, OLDEST_FORMAT)
             before = load(db, path)
         for name, value in before.kept.items():
             if name.rpartition("/")[2] not in CONVERTED:
