@@ -56,11 +56,26 @@ services:
     command: [mosquitto, -c, /mosquitto-no-auth.conf]
     ports: ["127.0.0.1:1883:1883"]
 
+  # Creates the token for the metrics as the user of `watch`, and gives a copy to the user of Prometheus.
+  token:
+    <<: *gossipfl
+    restart: "no"
+    user: "0:0"
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        setpriv --reuid=1000 --regid=1000 --clear-groups gossipfl service monitoring /tmp/monitoring
+        install --owner=65534 --mode=400 /tmp/monitoring/metrics-token /monitoring
+    volumes: ["watch:/state", "monitoring:/monitoring"]
+
   prometheus:
     image: docker.io/prom/prometheus:v3.5.0
     restart: unless-stopped
     network_mode: service:network
+    depends_on:
+      token: {condition: service_completed_successfully}
     volumes:
+      - monitoring:/etc/prometheus
       - ../gossipfl/fleet/prometheus/prometheus.yml:/etc/prometheus/prometheus.yml:ro,z
       - ../gossipfl/fleet/prometheus/alerts.yml:/etc/prometheus/alerts.yml:ro,z
       - prometheus:/prometheus
@@ -80,5 +95,6 @@ volumes:
   seed:
   node:
   watch:
+  monitoring:
   prometheus:
   grafana:

@@ -21,6 +21,7 @@ from gossipfl.cli.support.secret_arguments import write_variable
 from gossipfl.cli.support.sections import USUAL, SectionedCommand
 from gossipfl.cli.support.systemd import PREFIX, UNKNOWN, Manager, own_command, write_unit
 from gossipfl.common.addresses import COMMAND, Addresses
+from gossipfl.common.files import write_output
 from gossipfl.common.systems import IS_LINUX, require_linux
 from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.errors import ConfigError
@@ -394,9 +395,17 @@ def show() -> None:
 @command.command()
 @click.argument("folder", type=click.Path(path_type=Path))
 def monitoring(folder: Path) -> None:
-    """Write files for Prometheus and Grafana to FOLDER: settings, alerts and a dashboard."""
+    """Write files for Prometheus and Grafana to FOLDER: settings, alerts and a dashboard.
+
+    The private file metrics-token lets Prometheus read /metrics of your pages, and nothing else.
+    """
+    from gossipfl.monitoring.page.guards import METRICS_TOKEN, make_metrics_token
+
     try:
         folder.mkdir(parents=True, exist_ok=True)
+        token = folder / METRICS_TOKEN.name
+        write_output(token, make_metrics_token().encode())
+        click.echo(f"Wrote {token}. If Prometheus runs as another user, give it this file (chown).")
         for file in sorted(files("gossipfl.fleet").joinpath("prometheus").iterdir(), key=str):
             path = folder / file.name
             if path.exists() and path.read_bytes() != file.read_bytes():
@@ -404,7 +413,7 @@ def monitoring(folder: Path) -> None:
             path.write_bytes(file.read_bytes())
             click.echo(f"Wrote {path}")
     except OSError as error:
-        raise ConfigError(f"cannot write to {folder}: {error.strerror}") from None
+        raise ConfigError(f"cannot write to {error.filename or folder}: {error.strerror}") from None
 
 
 def _load_gateway(path: Path | None, flags: dict[str, Any]) -> NodeConfig:

@@ -199,13 +199,17 @@ def test_systemd_accepts_the_units(ok, kind, tmp_path):
 
 
 def test_files_for_prometheus_and_grafana_are_written_once(ok, refused, tmp_path):
-    assert ok("service", "monitoring", "a/b").count("Wrote a/b/") == 3
+    assert ok("service", "monitoring", "a/b").count("Wrote a/b/") == 4
     assert {path.name for path in (tmp_path / "a/b").iterdir()} == {
         "alerts.yml",
         "grafana.json",
+        "metrics-token",
         "prometheus.yml",
     }
+    tokens = tmp_path / "a/b/metrics-token", tmp_path / ".gossipfl/metrics-token"
+    first = tokens[0].read_text()
     ok("service", "monitoring", "a/b")
+    assert {(path.read_text(), path.stat().st_mode & 0o777) for path in tokens} == {(first, 0o600)}
     (tmp_path / "a/b/alerts.yml").write_text("mine")
     assert "a/b/alerts.yml exists with other content" in refused("service", "monitoring", "a/b")
     assert (tmp_path / "a/b/alerts.yml").read_text() == "mine"

@@ -2,9 +2,11 @@
 
 import importlib.util
 import json
+import os
 import re
 import shutil
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
@@ -66,6 +68,24 @@ def test_prometheus_reaches_the_page_of_all_devices_and_grafana_reaches_promethe
     assert shared == {"service:network"}
     assert services["network"]["entrypoint"] == ["sleep", "infinity"]
     assert source["url"] == "http://network:9090"
+
+
+@pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="it changes an owner")
+def test_prometheus_gets_a_private_copy_of_the_viewers_token(tmp_path):
+    """The container's script runs here, with other folders, and without the change of user."""
+    services = read(DEPLOY / "compose.yaml")["services"]
+    (script,) = services["token"]["command"]
+    script = re.sub(r"setpriv .* gossipfl", f"{sys.executable} -m gossipfl", script)
+    script = script.replace(" /tmp/", " ").replace(" /monitoring", " volume")
+    (tmp_path / "volume").mkdir()
+    command = [*services["token"]["entrypoint"], script]
+    subprocess.run(command, cwd=tmp_path, env={**os.environ, "HOME": str(tmp_path)}, check=True)
+    (job,) = read(DEPLOY.parent / "gossipfl/fleet/prometheus/prometheus.yml")["scrape_configs"]
+    copy = tmp_path / "volume" / job["authorization"]["credentials_file"]
+    assert copy.read_text() == (tmp_path / ".gossipfl/metrics-token").read_text()
+    assert (copy.stat().st_uid, copy.stat().st_mode & 0o777) == (65534, 0o400)
+    assert "monitoring:/etc/prometheus" in services["prometheus"]["volumes"]
+    assert services["watch"]["volumes"][0] in services["token"]["volumes"]
 
 
 def test_the_files_that_containers_need_exist():

@@ -1,6 +1,7 @@
 """Three nodes, as Prometheus and Home Assistant see them."""
 
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -66,7 +67,7 @@ async def test_prometheus_reads_all_devices_at_one_address(swarm: Swarm, tmp_pat
         for member in swarm.members:
             command += ["--peer", (await member.ask("status"))["address"]]
         run = partial(trio.run_process, command, stdout=subprocess.DEVNULL, deliver_cancel=kill)
-        nursery.start_soon(run)
+        nursery.start_soon(partial(run, env={**os.environ, "HOME": str(tmp_path)}))
         async with scraping(tmp_path, port) as prometheus:
             await prometheus.wait_for("count(gossipfl_validation_accuracy_ratio) == 3")
             found = await prometheus.query("gossipfl_rounds_total > 0")

@@ -5,5 +5,8 @@ global:
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: gossipfl
+    # `gossipfl service monitoring` writes the token beside this file.
+    authorization:
+      credentials_file: metrics-token
     static_configs:
       - targets: ["127.0.0.1:7480"]

@@ -2,6 +2,7 @@
 
 import hmac
 import ipaddress
+import secrets
 from base64 import b64decode
 from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager
@@ -13,6 +14,8 @@ from typing import Final
 import trio
 
 from gossipfl.common.encodings import as_utf8
+from gossipfl.common.files import write_private
+from gossipfl.common.paths import expand
 from gossipfl.common.systems import IS_LINUX, system
 from gossipfl.errors import ConfigError
 from gossipfl.monitoring.page.messages import CALLS, JSON, Request, Response, say
@@ -24,9 +27,11 @@ PASSWORD_MIN: Final = 8
 PASSWORD_BYTES_MAX: Final = 1024
 # One customer of a provider, or one network, has this many bits of an IPv6 address in common.
 _NETWORK_BITS: Final = 64
-# Monitoring programs run under accounts of their own. These paths show them no reading.
+# Monitoring programs run under accounts of their own. They get the HTTP status of this path.
 HEALTH: Final = "/healthz"
-OPEN_PATHS: Final = (HEALTH, "/metrics")
+METRICS: Final = "/metrics"
+# Lets Prometheus read METRICS of each page that this user serves, and nothing else.
+METRICS_TOKEN: Final = Path("~/.gossipfl/metrics-token")
 # Returns the user of this computer who sends a request, or None if it is unknown.
 UserOf = Callable[[], int | None]
 
@@ -50,12 +55,20 @@ class Guard:
 
     def refuse(self, request: Request, user_of: UserOf) -> Response | None:
         """The answer to a request that is refused, otherwise None."""
+        if request.path == METRICS and _has_metrics_token(request.headers):
+            return None
         if refused := self._refuse_visitor(request.headers):
             return refused
         if request.method not in ("GET", "HEAD"):
             return self._refuse_other_site(request) or self._refuse_change(user_of)
-        if request.path in OPEN_PATHS or self.may_read(user_of):
+        if request.path == HEALTH or self.may_read(user_of):
             return None
+        if request.path == METRICS:
+            return say(
+                HTTPStatus.FORBIDDEN,
+                "Other users need a token for the metrics. `gossipfl service monitoring FOLDER` "
+                "writes it, if the user who started gossipfl runs it.",
+            )
         return _refuse_user("open this page", user_of())
 
     def may_read(self, user_of: UserOf) -> bool:
@@ -108,6 +121,23 @@ class Guard:
         except ValueError:
             return False
         return _is_equal(given.partition(":")[2], self._password)
+
+
+def _has_metrics_token(headers: Mapping[str, str]) -> bool:
+    """It reads the file each time, so that a new or deleted token counts without a restart."""
+    scheme, _, given = headers.get("authorization", "").partition(" ")
+    try:
+        return scheme.lower() == "bearer" and _is_equal(given, read_password(expand(METRICS_TOKEN)))
+    except ConfigError:
+        return False
+
+
+def make_metrics_token() -> str:
+    """Creates this user's token, unless it exists. Raises ConfigError, StateError or OSError."""
+    path = expand(METRICS_TOKEN)
+    system.make_private_folder(path.parent, parents=True, exist_ok=True)
+    write_private(path, secrets.token_urlsafe().encode(), replace=False)
+    return read_password(path)
 
 
 def _refuse_user(action: str, user: int | None) -> Response:

@@ -1,8 +1,11 @@
 """A real Prometheus on loopback, with the files that gossipfl has for it."""
 
 import json
+import os
 import shutil
 import subprocess
+import sys
+import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from functools import partial
@@ -19,6 +22,7 @@ from tests.monitoring.page.client import ask
 
 FOLDER: Final = Path(gossipfl.__file__).parent / "fleet/prometheus"
 START_S: Final = 60
+NOBODY: Final = 65534
 needs_prometheus = pytest.mark.skipif(
     None in map(shutil.which, ("prometheus", "promtool")),
     reason="no prometheus or promtool here: scripts/apt prometheus installs them",
@@ -48,28 +52,43 @@ class Prometheus:
         raise AssertionError(f"no samples of {expression}")
 
 
+def write_files(folder: Path, home: Path) -> None:
+    """Runs `gossipfl service monitoring` for the user with this home folder."""
+    command = sys.executable, "-m", "gossipfl", "service", "monitoring", folder
+    subprocess.run(command, env={**os.environ, "HOME": str(home)}, capture_output=True, check=True)
+
+
 @asynccontextmanager
-async def scraping(folder: Path, target: int) -> AsyncIterator[Prometheus]:
-    """Reads the metrics at a port of loopback every second."""
-    settings = (FOLDER / "prometheus.yml").read_text()
-    for usual, own in (("7480", str(target)), ("30s", "1s"), ("1m", "1s")):
-        assert usual in settings
-        settings = settings.replace(usual, own)
-    (folder / "prometheus.yml").write_text(settings)
-    shutil.copy(FOLDER / "alerts.yml", folder)
-    port = free_port()
-    command = (
-        "prometheus",
-        f"--config.file={folder / 'prometheus.yml'}",
-        f"--storage.tsdb.path={folder / 'data'}",
-        f"--web.listen-address=127.0.0.1:{port}",
-    )
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(partial(trio.run_process, command, stderr=subprocess.DEVNULL))
-        with trio.fail_after(START_S):
-            await _wait_for_start(port)
-        yield Prometheus(port)
-        nursery.cancel_scope.cancel()
+async def scraping(home: Path, target: int) -> AsyncIterator[Prometheus]:
+    """Reads the metrics at a port of loopback every second, if possible as another user.
+
+    home: the folder of the user who serves the page.
+    """
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        write_files(folder, home)
+        settings = (folder / "prometheus.yml").read_text()
+        for usual, own in (("7480", str(target)), ("30s", "1s"), ("1m", "1s")):
+            assert usual in settings
+            settings = settings.replace(usual, own)
+        (folder / "prometheus.yml").write_text(settings)
+        user = NOBODY if os.geteuid() == 0 else os.geteuid()
+        for path in folder, folder / "metrics-token":
+            os.chown(path, user, -1)
+        port = free_port()
+        command = (
+            "prometheus",
+            f"--config.file={folder / 'prometheus.yml'}",
+            f"--storage.tsdb.path={folder / 'data'}",
+            f"--web.listen-address=127.0.0.1:{port}",
+        )
+        run = partial(trio.run_process, command, stderr=subprocess.DEVNULL, user=user, cwd=folder)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(run)
+            with trio.fail_after(START_S):
+                await _wait_for_start(port)
+            yield Prometheus(port)
+            nursery.cancel_scope.cancel()
 
 
 async def _wait_for_start(port: int) -> None:

@@ -15,7 +15,7 @@ from gossipfl.fleet.view import Condition
 from gossipfl.learning.verdicts import Gain, Helped
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.tasks.live.predictions import Prediction
-from tests.fleet.prometheus.server import FOLDER, needs_prometheus, scraping
+from tests.fleet.prometheus.server import FOLDER, needs_prometheus, scraping, write_files
 from tests.monitoring.page.client import ask, serving
 from tests.monitoring.page.standin import StandIn, make_device
 
@@ -68,18 +68,22 @@ def test_panels_of_the_dashboard_do_not_overlap():
 @pytest.mark.parametrize(
     "command",
     [
-        ("check", "config", FOLDER / "prometheus.yml"),
+        ("check", "config", "prometheus.yml"),
         ("test", "rules", Path(__file__).with_name("alerts.test.yml")),
     ],
     ids=["settings", "alerts"],
 )
-def test_promtool_accepts(command):
-    done = subprocess.run(["promtool", *command], capture_output=True, text=True, check=False)
+def test_promtool_accepts(command, tmp_path):
+    write_files(tmp_path, tmp_path)
+    done = subprocess.run(
+        ["promtool", *command], cwd=tmp_path, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
 @needs_prometheus
-async def test_prometheus_scrapes_all_devices_and_fills_the_dashboard(tmp_path):
+async def test_prometheus_scrapes_all_devices_and_fills_the_dashboard(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
     fleet = StandIn(
         [
             make_device(

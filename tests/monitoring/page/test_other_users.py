@@ -17,6 +17,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.fleet.view import Condition
 from gossipfl.monitoring.own_page import OwnPage
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
+from gossipfl.monitoring.page.guards import make_metrics_token
 from gossipfl.tasks.live.predictions import Prediction
 from tests.equipment.mosquitto import free_port
 from tests.monitoring.page.client import ask, read_answer, serving
@@ -28,6 +29,7 @@ pytestmark = pytest.mark.skipif(
 pwd = pytest.importorskip("pwd")
 
 NOBODY = 65534
+OPEN = "/healthz", "/metrics"
 ROOT = Path(__file__).parents[3]
 NGINX = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
 CADDY = shutil.which("caddy")
@@ -62,7 +64,7 @@ async def ask_as(user, port, path, method="GET", header="Accept: */*"):
         return read_answer(b"".join([part async for part in stream]), method)
 
 
-async def test_another_user_gets_only_health_and_metrics_without_a_reading():
+async def test_another_user_gets_only_the_status_of_health():
     async with serving(routes_of) as (server, port):
         token = f"X-Gossipfl-Token: {server.token}"
         answers = {
@@ -72,9 +74,30 @@ async def test_another_user_gets_only_health_and_metrics_without_a_reading():
         for path in "/fleet", "/healthz":
             assert "9.137" in (await ask_as(0, port, path)).text
     served = {path: answer.status for path, answer in answers.items() if answer.status != 403}
-    assert served == {"/healthz": 503, "/metrics": 200}
-    assert "gossipfl_anomaly_level" in answers["/metrics"].text
+    assert served == {"/healthz": 503}
     assert [path for path, answer in answers.items() if "9.137" in answer.text] == []
+
+
+@pytest.mark.parametrize("has_password", [False, True])
+async def test_the_token_opens_the_metrics_and_nothing_else(tmp_path, monkeypatch, has_password):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    password = tmp_path / "password"
+    password.write_text("12345678\n")
+    monkeypatch.setattr("gossipfl.monitoring.page.server.GUESS_S", 0)
+    refusal = 401 if has_password else 403
+
+    async def status(token, path="/metrics", method="GET"):
+        return (await ask_as(NOBODY, port, path, method, f"Authorization: Bearer {token}")).status
+
+    async with serving(routes_of, password if has_password else None) as (server, port):
+        assert await status("") == refusal
+        token = make_metrics_token()  # after the start
+        assert await status(token) == 200
+        assert await status(token[:-1]) == refusal
+        others = [(path, method) for method, path in routes_of(server) if path not in OPEN]
+        assert {await status(token, *each) for each in others} == {refusal}
+        (tmp_path / ".gossipfl/metrics-token").write_text("")
+        assert [await status(each) for each in ("", token)] == [refusal] * 2
 
 
 async def test_another_user_gets_in_with_the_password(tmp_path):
