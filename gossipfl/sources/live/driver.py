@@ -76,6 +76,9 @@ class Sink(Readings, Protocol):
     def uses(self, sensor: Sensor) -> bool:
         """Whether a sensor that was reported is a column of the rows, so its history is needed."""
 
+    def has(self, name: str) -> bool:
+        """Whether a sensor of this name was reported, and is kept. A driver can forget others."""
+
     def reveal(self, sensor: Sensor, stale: Value = None) -> None:
         """A sensor exists, but has no reading yet.  stale: a value of unknown age, to show only."""
 

@@ -37,6 +37,9 @@ class Fanout:
     def uses(self, sensor: Sensor) -> bool:
         return any(feed.uses(sensor) for feed in self._feeds)
 
+    def has(self, name: str) -> bool:
+        return any(feed.has(name) for feed in self._feeds)
+
     def put(self, sensor: Sensor, value: Value) -> None:
         for feed in self._feeds:
             feed.put(sensor, value)

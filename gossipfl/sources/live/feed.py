@@ -201,6 +201,9 @@ class Feed:
         found = self._find(sensor, None)
         return found is not None and found[0].in_rows
 
+    def has(self, name: str) -> bool:
+        return self._hub.table.has(self._number, name)
+
     def put(self, sensor: Sensor, value: Value) -> None:
         self.message_s = now_s = self._hub.now_s()
         self.messages += 1

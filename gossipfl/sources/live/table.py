@@ -73,7 +73,7 @@ class Table:
 
     def has(self, place: int, name: str) -> bool:
         """Whether this sensor of an address has a track."""
-        return bool(self._origins.get((place, name)))
+        return bool(self._origins.get((place, name[: 4 * NAME_LENGTH_MAX])))
 
     def of_sensor(self, origin: tuple[int, str]) -> Sequence[Track]:
         """One track for each unit that the sensor has had."""

@@ -96,6 +96,19 @@ class Columns:
         beyond = len(self._columns) - COLUMNS_MAX
         return beyond < 0 or (beyond < COLUMNS_MAX // SPARE_PART and self._sink.uses(Sensor(name)))
 
+    def is_needed(self, column: Column) -> bool:
+        """Whether the sink keeps its sensor, or it has a description or a retained value."""
+        return bool(column.told) or column in self._held or self._sink.has(column.sensor.name)
+
+    def forget_unneeded(self, spared: Collection[Column]) -> None:
+        """Their next values make them anew."""
+        kept = [each for each in self._columns.values() if each in spared or self.is_needed(each)]
+        self._columns = {each.sensor.name: each for each in kept}
+        self._watching = {}
+        for column in kept:
+            for scope in column.scopes:
+                self._watching.setdefault(scope, []).append(column)
+
     def decide(
         self, column: Column, describe: Describe | None, raw: object, beside: Collection[str]
     ) -> None:

@@ -1,21 +1,17 @@
 """Turns the messages of a broker into calls of a sink. It has no I/O."""
 
 from collections.abc import Iterable
-from typing import Final
 
 from gossipfl.sources.live.driver import Inherited, Sink
 from gossipfl.sources.mqtt.availability import Availabilities
 from gossipfl.sources.mqtt.describer import Describer
-from gossipfl.sources.mqtt.directory import Directory, Topic, is_used
+from gossipfl.sources.mqtt.directory import Directory, Topic
 from gossipfl.sources.mqtt.inherited import Inheritance
 from gossipfl.sources.mqtt.payloads import read_status
 from gossipfl.sources.mqtt.topics import TOPIC_MAX
 from gossipfl.sources.mqtt.values import Values, sample_payload
 from gossipfl.sources.mqtt.wills import Wills
 from gossipfl.sources.mqtt.wishes import Wishes
-
-# Topics whose route is remembered. Beyond it, routes are found again.
-TOPICS_MAX: Final = 50_000
 
 
 class Decoder:
@@ -110,16 +106,11 @@ class Decoder:
             if route.descriptions is not None:
                 self._describer.take(topic, route, payload, retained)
             return ""
-        if len(directory.topics) >= TOPICS_MAX:
-            directory.topics = {
-                key: each for key, each in directory.topics.items() if is_used(each)
-            }
-            self.say_once("topics", f"more than {TOPICS_MAX} topics; give a narrower filter")
         known: Topic | str = route.status
         if is_inside and route.reason:
             self.sink.leave_out(route.name, route.reason, sample_payload(payload))
         elif is_inside and directory.wants(topic, route, directory.places.get(topic, ())):
             known = Topic(topic, route)
             directory.relate(route.related)
-        directory.topics[topic] = known
+        directory.remember(topic, known)
         return known

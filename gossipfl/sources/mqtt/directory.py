@@ -19,6 +19,10 @@ from gossipfl.sources.mqtt.route import (
 from gossipfl.sources.mqtt.topics import TOPIC_MAX, beginnings, compile_filter, is_topic
 from gossipfl.sources.mqtt.wishes import Wishes
 
+# Topics whose route is remembered. Beyond it, routes are found again.
+TOPICS_MAX: Final = 50_000
+# Decoded topics that can gather without a sensor of the node. Each takes 4 to 7 kB.
+UNNEEDED_MAX: Final = 1000
 # Topics with a status or descriptions that are subscribed to one by one.
 RELATED_MAX: Final = 2000
 # Topics of one column that can name it.
@@ -69,6 +73,7 @@ class Directory:
         self.commands: set[str] = set()
         self.related: dict[str, None] = {}
         self._said: set[str] = set()
+        self._decoded = 0  # new topics since `_forget_unneeded`
 
     def say_once(self, limit: str, sentence: str) -> None:
         if limit not in self._said and len(self._said) < 100:
@@ -94,6 +99,28 @@ class Directory:
         known = self.topics.pop(topic, None)
         columns = known.columns.values() if isinstance(known, Topic) else ()
         return [column for column in columns if column.owner in (topic, OWN_LEVEL.sub("", topic))]
+
+    def remember(self, topic: str, known: Topic | str) -> None:
+        """Makes room first, so that topics which pass, such as those of beacons, leave nothing."""
+        self._decoded += isinstance(known, Topic)
+        is_full = len(self.topics) >= TOPICS_MAX
+        if is_full:
+            self.say_once("topics", f"more than {TOPICS_MAX} topics; give a narrower filter")
+        if is_full or self._decoded > UNNEEDED_MAX:
+            self._forget_unneeded(also_skipped=is_full)
+        self.topics[topic] = known
+
+    def _forget_unneeded(self, *, also_skipped: bool) -> None:
+        """also_skipped: whether to forget the topics that are not decoded, which cost little."""
+        self._decoded = 0
+        spared = set[Column]()
+        for topic, known in [*self.topics.items()]:
+            columns = known.columns.values() if isinstance(known, Topic) else ()
+            if any(map(self.columns.is_needed, columns)):
+                spared.update(columns)
+            elif also_skipped or isinstance(known, Topic):
+                del self.topics[topic]
+        self.columns.forget_unneeded(spared)
 
     def wants(self, topic: str, route: Route, places: Sequence[str]) -> bool:
         return not route.name or self.sink.wants(route.name, (*places, TopicName(topic)))

@@ -28,6 +28,9 @@ class ListSink:
     def uses(self, sensor):
         return True
 
+    def has(self, name):
+        return name in self.sensors
+
     def put(self, sensor, value):
         self.sensors[sensor.name] = sensor
         self.readings.append((sensor.name, value))

@@ -1,12 +1,13 @@
 """Retained messages, offline devices, shared topics and limits."""
 
+import gc
 import json
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.sources.mqtt import columns, decoder
+from gossipfl.sources.mqtt import columns, directory
 from tests.sources.mqtt.replay import Replay, message
 from tests.sources.mqtt.test_formats import FAMILIES, GENERAL
 
@@ -188,12 +189,39 @@ def test_a_limit_is_reported_once(line, limit):
 
 
 def test_endless_topics_and_ids_take_bounded_memory(monkeypatch):
-    monkeypatch.setattr(decoder, "TOPICS_MAX", 20)
+    monkeypatch.setattr(directory, "TOPICS_MAX", 20)
     monkeypatch.setattr(columns, "COLUMNS_MAX", 10)
     sink = Replay(*(f"t/{each} 1" for each in range(100)), "t/0 2")
     assert (len(sink.sensors), len(sink.warnings), sink.latest["t.0"]) == (10, 2, 2)
     monkeypatch.undo()
     assert len(by_ids("k", range(300), ids=("k",)).sensors) == 256
+
+
+class Full(Replay):
+    """Like a node with all the sensors that it can have, it keeps no beacon."""
+
+    def has(self, name):
+        return super().has(name) and not name.startswith("beacon")
+
+
+def test_topics_that_pass_leave_nothing_and_sensors_keep_their_state(monkeypatch):
+    def count_columns():
+        gc.collect()
+        return sum(isinstance(each, columns.Column) for each in gc.get_objects())
+
+    monkeypatch.setattr(directory, "UNNEEDED_MAX", 10)
+    described = {"stat_t": "late/air", "unit_of_meas": "ppm"}
+    sink = Full(AIR, message("homeassistant/sensor/late/config", described))
+    before = count_columns()
+    retained = [f"R beacon/old{number} 1" for number in range(30)]
+    sink.send("R esp/switch/fan/state ON", *retained)
+    sink.send(*(f'beacon/{number} {{"distance": 2}}' for number in range(200)))
+    assert count_columns() - before <= 12
+    sink.send("late/air 400", OFFLINE, 'beacon/0 {"distance": 3}')
+    assert sink.shown["esp.fan"] is True
+    assert sink.shown["late.air"] == (400, "ppm")
+    assert sink.latest["air.temperature"] is None
+    assert sink.latest["beacon.0.distance"] == 3
 
 
 def keys_in(line):
