@@ -1,6 +1,7 @@
 """`gossipfl`: the group of all commands, and the output of errors."""
 
 import codecs
+import errno
 import io
 import os
 import re
@@ -54,6 +55,10 @@ SECTIONS: Final = {
     "Experiments": ("simulate", "swarm", "partition", "topology"),
 }
 COMMANDS: Final = tuple(name for names in SECTIONS.values() for name in names)
+NO_MEMORY: Final = (
+    "there is not enough memory. Split a long log into a folder of smaller files, such as one for "
+    "each month, give a node a lower --rows-max, or let this program use more memory"
+)
 # These read all recordings before they print anything else.
 READING: Final = (
     "compare",
@@ -142,7 +147,7 @@ def main() -> None:
             sys.exit(130)
         errors = all_errors(group)
     except Exception as error:
-        _exit_if_of_plugin(error)
+        _exit_if_explained(error)
         raise
     else:
         return
@@ -156,7 +161,7 @@ def _end_with_cause(errors: list[BaseException]) -> NoReturn:
     bugs = [error for error in errors if not isinstance(error, GossipFLError)]
     if not bugs:
         _exit_with(errors[0])
-    _exit_if_of_plugin(bugs[0])
+    _exit_if_explained(bugs[0])
     for error in errors:
         if error is not bugs[0]:
             click.echo(_hide_invitations("".join(traceback.format_exception(error))), err=True)
@@ -170,7 +175,11 @@ def _load_command(arguments: list[str]) -> None:
             gossipfl.get_command(click.Context(gossipfl), arguments[0])
 
 
-def _exit_if_of_plugin(error: BaseException) -> None:
+def _exit_if_explained(error: BaseException) -> None:
+    """Ends with a sentence if the cause is a lack of memory or a plug-in, and so no bug."""
+    if isinstance(error, MemoryError) or getattr(error, "errno", None) == errno.ENOMEM:
+        click.echo(f"gossipfl: {NO_MEMORY}", err=True)
+        sys.exit(1)
     from gossipfl.common.plugins import blame
 
     if sentence := blame(error):

@@ -1,5 +1,6 @@
 """The command line: its output, and errors of one line that name a remedy."""
 
+import errno
 import os
 import re
 import socket
@@ -407,6 +408,9 @@ def fail_with(error: BaseException) -> click.Command:
         (ConfigError("do this"), 2, "gossipfl: do this\n"),
         (ExceptionGroup("", [StateError("do that")]), 2, "gossipfl: do that\n"),
         (ExceptionGroup("", [ExceptionGroup("", [StateError("a"), ConfigError("b")])]), 2, "a\n"),
+        (MemoryError(), 1, f"{cli.NO_MEMORY}\n"),
+        (ExceptionGroup("", [MemoryError()]), 1, f"{cli.NO_MEMORY}\n"),
+        (OSError(errno.ENOMEM, "Cannot allocate memory"), 1, f"{cli.NO_MEMORY}\n"),
         (KeyboardInterrupt(), 130, ""),
         (BaseExceptionGroup("", [KeyboardInterrupt(), StateError("x")]), 130, ""),
     ],
