@@ -16,10 +16,19 @@ from gossipfl.common.addresses import Addresses, Files
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.conditions.language import Conditions, parse_conditions
 from gossipfl.common.local_time import timestamp
-from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
+from gossipfl.common.machine_names import (
+    ONLY,
+    PLACEHOLDER,
+    are_periods,
+    find_names,
+    own_data,
+    own_pairs,
+    parse_names,
+)
 from gossipfl.common.options import shared_values
 from gossipfl.common.toml import build, check_keys, read_toml, setting
 from gossipfl.data.format import FileFormat, FormatFields
+from gossipfl.data.readers.endings import kind_of
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.coordinator.fallback import FallbackSettings
 from gossipfl.protocol.gossip.allowance import DAY_MIN, MESSAGE_MIN, Limits
@@ -86,15 +95,16 @@ class NodeConfig(Sensitivity, FormatFields):
         "Readings: a file, a folder, or the address of live sensors. "
         "Addresses are mqtt://HOST, homeassistant://HOST, serial:///dev/PORT, "
         "modbus://HOST, opc.tcp://HOST, alsa:// for a microphone, http://, rtsp:// or camera:// "
-        "for a camera, command://PROGRAM, or - for standard input; repeatable. Each machine "
-        "has one file or folder, to which rows can be added while the node runs.",
+        "for a camera, command://PROGRAM, or - for standard input; repeatable. Each file or "
+        "folder is a machine, but files of periods, such as jan.csv and feb.csv, are one. Rows "
+        "can be added while the node runs.",
     )
     machine: tuple[str, ...] = setting(
         (),
         "Name of a monitored machine; repeatable, or with commas. For a machine named room2, the "
         "sensor room2_air becomes the column air. With several --data files, give the names in "
-        "the same order. Default: the files' names if there are several, and otherwise the "
-        "device's name.",
+        "the same order, or one name for all. Default: the files' names if there are several "
+        "machines, and otherwise the device's name.",
     )
     row_s: float | None = setting(
         None,
@@ -439,8 +449,7 @@ class NodeConfig(Sensitivity, FormatFields):
     rows_max: int = setting(
         100_000,
         "Maximum number of rows to train on, shared by all tasks and machines. If there are more, "
-        "the node keeps a random sample that includes every class. As an exception, it keeps up "
-        "to 128 MiB of a single file that already has more rows at the start.",
+        "the node keeps a random sample that includes every class.",
         ge(1),
         le(10_000_000),
     )
@@ -543,7 +552,13 @@ class NodeConfig(Sensitivity, FormatFields):
     def machine_names(self) -> tuple[str, ...]:
         """Those that the owner has given, or those of several files. Raises ConfigError."""
         is_divided = any(PLACEHOLDER in text for _, text in (*self.where, *self.columns))
-        return find_names(self.data, self.machine, is_divided=is_divided)
+        data = None if self.joins_files else self.data
+        return find_names(data, self.machine, is_divided=is_divided)
+
+    @cached_property
+    def joins_files(self) -> bool:
+        """Whether `data` has several files of one machine. Raises ConfigError."""
+        return isinstance(self.data, Files) and are_of_one_machine(self.data, self.machine)
 
     @cached_property
     def machines(self) -> Mapping[str, Self]:
@@ -554,7 +569,7 @@ class NodeConfig(Sensitivity, FormatFields):
             pairs = {key: own_pairs(getattr(self, key), name, names) for key in PAIR_KEYS}
             if len(names) == 1 and all(getattr(self, key) == pairs[key] for key in pairs):
                 break
-            data = own_data(self.data, name, names, self.machine)
+            data = self.data if self.joins_files else own_data(self.data, name, names, self.machine)
             own = attrs.evolve(self, data=data, machine=(name,), **pairs)  # type: ignore[arg-type]
             found[name if len(names) > 1 else ONLY] = own
         return found or {ONLY: self}
@@ -714,6 +729,13 @@ def _load[T](
         else:
             raise
     return build_from(joined, source)
+
+
+def are_of_one_machine(paths: Sequence[Path], machine: Sequence[str]) -> bool:
+    """Whether to read these files like a folder.  machine: the texts of `--machine`."""
+    if not all(kind_of(each).in_folders and not each.is_dir() for each in paths):
+        return False
+    return len(parse_names(machine)) == 1 if machine else are_periods(paths)
 
 
 def page_address(given: str | int) -> str:

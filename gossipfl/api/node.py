@@ -55,6 +55,7 @@ from gossipfl.runtime.observer import Sink
 from gossipfl.runtime.starting import keep_kernels_in
 from gossipfl.runtime.state.definition import find_task
 from gossipfl.runtime.state.home import Home, is_locked
+from gossipfl.runtime.state.linked_files import with_linked_files
 from gossipfl.runtime.status_socket import answer_with
 from gossipfl.sources.lessons.calls.places import with_calls
 from gossipfl.sources.program.merging import MergeWatch
@@ -269,7 +270,7 @@ class Node:
     def _open(
         self, report: Sink, listeners: Listeners | None = None, joining: JoinWait | None = None
     ) -> Device:
-        config = with_calls(self._config, is_invited=joining is not None)
+        config = with_calls(with_linked_files(self._config), is_invited=joining is not None)
         if joining is None and (config.may_be_alone or config.model_options):
             from gossipfl.operator.first_node.founding import (
                 open_alone,  # other members do not need it

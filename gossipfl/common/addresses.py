@@ -114,7 +114,7 @@ class Addresses(tuple[Address, ...]):
 
 
 class Files(tuple[Path, ...]):
-    """Several files or folders, each with the rows of one machine."""
+    """Several files or folders, each of one machine. See also `NodeConfig.joins_files`."""
 
 
 def names_of(addresses: Sequence[Address]) -> list[str]:

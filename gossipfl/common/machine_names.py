@@ -54,12 +54,7 @@ def find_names(data: Data, given: Sequence[str], *, is_divided: bool) -> tuple[s
         if names and len(names) != len(data):
             raise ConfigError(
                 f"--data has {len(data)} files, and --machine {len(names)} names: give a name for "
-                "each, in the same order. The files of one machine go into a folder"
-            )
-        if not names and are_periods(data):
-            raise ConfigError(
-                "data: these seem to be files of one machine; put them into a folder, and name "
-                "that. If they are machines, give --machine NAME for each"
+                "each, in the same order, or put the files of each machine into a folder"
             )
         return names or names_of_files(data)
     if len(names) > 1 and not is_divided:

@@ -14,7 +14,7 @@ from attrs import Factory, evolve, frozen
 
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.listing import first_names, join_names
-from gossipfl.common.machine_names import ONLY, PLACEHOLDER, own_name
+from gossipfl.common.machine_names import ONLY, PLACEHOLDER, are_periods, own_name
 from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import STILL_S, rotated_logs, size_of
 from gossipfl.data.dataset import Dataset, check_trainable, joined_rows
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from gossipfl.sources.lessons.results.results import Results
     from gossipfl.sources.lessons.results.store import ResultStore
 
-# Memory for the rows of a file that grows. A file that is larger at the start is kept whole.
+# Memory for the rows of a file that grows. The rows at the start can need more.
 FILE_BYTES_MAX: Final = 128 * 2**20
 # Classes to report, those with the most rows first.
 UNKNOWN_MAX: Final = 20
@@ -468,7 +468,11 @@ def _advise_column(source: Source, observer: Observer) -> None:
 
 
 def _advise_machines(folder: Path, names: list[str]) -> str:
-    flags = " ".join(f"--data {shlex.quote(str(folder / name))}" for name in names[:NAMED_MAX])
+    paths = [folder / name for name in names[:NAMED_MAX]]
+    paths = [path.resolve() if path.is_symlink() else path for path in paths]
+    flags = " ".join(f"--data {shlex.quote(str(path))}" for path in paths)
+    if are_periods(paths):
+        flags += " --machine NAME" * len(paths)
     return (
         f"{first_names(names, NAMED_MAX)} have rows of the same time, and are read as one machine. "
         f"If each is a machine, give {flags}{' and so on' * (len(names) > NAMED_MAX)}"
@@ -493,9 +497,7 @@ def _given(
 def _room(arrival: Arrival | None, schema: Schema, config: NodeConfig) -> int:
     """Maximum number of rows to keep of a single file."""
     row_bytes = 4 * (schema.inputs if arrival is None else len(arrival.dataset.columns))
-    return max(
-        0 if arrival is None else len(arrival), min(config.rows_max, FILE_BYTES_MAX // row_bytes)
-    )
+    return min(config.rows_max, max(len(arrival or ()), FILE_BYTES_MAX // row_bytes))
 
 
 def fill(rows: TrainingRows, observer: Observer) -> None:

@@ -309,5 +309,5 @@ def test_files_of_a_node_are_machines_but_months_are_not(run):
     _, _, errors = run("node", "--data", "room1.csv", "--data", "room2.csv")
     assert "each --data is a machine: room1, room2" in errors
     months = "node", "--data", "jan.csv", "--data", "feb.csv"
-    assert "warning: only --data feb.csv is used" in run(*months)[2]
-    assert "warning" not in run(*months, "--machine", "a,b")[2]
+    assert "all files are of one machine" in run(*months)[2]
+    assert "note" not in run(*months, "--machine", "a,b")[2]

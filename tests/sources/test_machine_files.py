@@ -66,6 +66,10 @@ def start(**settings) -> tuple[dict, list[dict]]:
         ({"data": ["room1/log.csv", "room2/log.csv"]}, ["room1", "room2"]),
         ({"data": ["room1-2026.csv", "room2-2026.csv"]}, ["room1-2026", "room2-2026"]),
         ({"data": ["jan.csv", "feb.csv"], "machine": "a, b"}, ["a", "b"]),
+        ({"data": ["jan.csv", "feb.csv"]}, [""]),
+        ({"data": ["log-2026-01.csv", "log-2026-02.csv"]}, [""]),
+        ({"data": ["a.csv", "b.csv"], "machine": "pump"}, [""]),
+        ({"data": ["jan.xlsx", "feb.xlsx"]}, ["jan", "feb"]),  # a folder would not read them
         ({"data": ["a.csv", "a.csv"]}, [""]),
         ({"data": "mqtt://pi", "machine": "room1"}, [""]),
         ({"data": ["mqtt://pi", "modbus://plc?machine=pump"], "machine": "a"}, ["a", "pump"]),
@@ -78,9 +82,7 @@ def test_machines_get_their_names(settings, names):
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
-        ({"data": ["jan.csv", "feb.csv"]}, "put them into a folder"),
-        ({"data": ["log-2026-01.csv", "log-2026-02.csv"]}, "put them into a folder"),
-        ({"data": ["a.csv", "b.csv"], "machine": "a"}, "a name for each"),
+        ({"data": ["a.csv", "b.csv", "c.csv"], "machine": "a,b"}, "a name for each"),
         ({"data": "a.csv", "machine": "a,b"}, "--where"),
         ({"data": "mqtt://pi", "machine": "Room 2,room2"}, "are one machine"),
         ({"data": "mqtt://pi", "machine": "../a,b"}, "begins with a letter"),

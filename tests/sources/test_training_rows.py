@@ -153,14 +153,18 @@ def test_a_split_that_cannot_be_written_is_told(log: Path) -> None:
         start(log)
 
 
-def test_a_file_may_grow_to_a_limit(log: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_single_file_is_sampled_like_a_folder(log: Path) -> None:
     supply = start(log, rows_max=20)
-    assert len(supply.readings.train) == 160
+    assert (supply.readings.seen, len(supply.readings.train)) == (200, 20)
     for first in range(200, 600, 100):
         append(log, first, first + 100)
         look(supply)
     assert supply.readings.seen == 600
-    assert len(supply.readings.train) == 200
+    assert len(supply.readings.train) == 20
+
+
+def test_wide_rows_of_a_growing_file_are_limited_by_their_bytes(log: Path, monkeypatch) -> None:
+    append(log, 200, 600)
     monkeypatch.setattr(module, "FILE_BYTES_MAX", 4 * 700)
     supply = start(log)
     append(log, 600, 1_000)

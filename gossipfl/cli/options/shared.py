@@ -9,8 +9,8 @@ import click
 from click.core import ParameterSource
 
 from gossipfl.common.addresses import Addresses, check_no_secret, is_address, parse_data
-from gossipfl.common.machine_names import are_periods, names_of_files
-from gossipfl.config import NodeConfig
+from gossipfl.common.machine_names import names_of_files
+from gossipfl.config import NodeConfig, are_of_one_machine
 
 if TYPE_CHECKING:
     from gossipfl.data.preprocessing.arrays import Arrays
@@ -104,15 +104,16 @@ def one_file[T](_: click.Context, parameter: click.Parameter, given: Sequence[T]
 def machine_data[T](
     context: click.Context, parameter: click.Parameter, given: Sequence[T]
 ) -> T | Sequence[T] | Addresses | None:
-    """Like `file_or_addresses`, but several files are machines. It needs `--machine` parsed."""
+    """Like `file_or_addresses`, but all files count. It needs `--machine` parsed."""
     if len(given) < 2 or any(each == "-" or is_address(each) for each in given):
         return file_or_addresses(context, parameter, given)
     paths = [*dict.fromkeys(Path(str(each)) for each in given)]
     if not context.params.get("machine") and len(paths) > 1:
-        if are_periods(paths):  # probably one machine's files, so only warn
-            click.echo("warning: if these files are machines, give --machine for each", err=True)
-            return one_file(context, parameter, given)
-        click.echo(f"note: each --data is a machine: {', '.join(names_of_files(paths))}", err=True)
+        if are_of_one_machine(paths, ()):
+            note = "all files are of one machine; if they are not, give --machine for each"
+        else:
+            note = f"each --data is a machine: {', '.join(names_of_files(paths))}"
+        click.echo(f"note: {note}", err=True)
     return given
 
 

@@ -212,11 +212,13 @@ async def _await_admission(joiner: "Joiner", open_device: "OpenDevice") -> "Devi
 def _prepare_node(settings: NodeConfig, joining: "JoinWait | None") -> NodeConfig:
     """Its settings with calls as data. A device that is in no cluster and joins none makes one."""
     from gossipfl.runtime.state.home import Home
+    from gossipfl.runtime.state.linked_files import with_linked_files
     from gossipfl.runtime.state.moving import FORMER, settle_move
     from gossipfl.sources.lessons.calls.places import with_calls
 
     home = Home(settings.state)
     settle_move(home)
+    settings = with_linked_files(settings)
     if settings.expects_calls:
         settings = with_calls(settings, is_invited=joining is not None)
     may_found = settings.may_be_alone or (home.path / FORMER).exists()

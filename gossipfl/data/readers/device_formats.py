@@ -22,9 +22,9 @@ class MachineFiles:
     format: FileFormat
 
     def has(self, path: Path) -> bool:
-        """Whether this is its file or folder, or a file in that folder."""
-        own = self.path and os.path.realpath(self.path)
-        return own in (os.path.realpath(path), os.path.realpath(path.parent))
+        """Whether this is its file or folder, or a file that is in that folder or linked there."""
+        own = [self.path, self.path / path.name] if self.path else []
+        return os.path.realpath(path) in map(os.path.realpath, own)
 
 
 @attrs.frozen(kw_only=True)

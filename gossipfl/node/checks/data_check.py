@@ -4,7 +4,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from attrs import evolve
+
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.addresses import Files
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import check_trainable
 from gossipfl.data.known_format import doubts
@@ -30,6 +33,10 @@ REMEDY: Final = "`gossipfl data show` shows how the file is read"
 
 def check_data(config: NodeConfig, home: Home | None) -> Iterator[Finding]:
     """Reads the source as the node of this device does."""
+    if isinstance(config.data, Files):
+        for file in config.data:
+            yield from check_data(evolve(config, data=file), home)
+        return
     assert isinstance(config.data, Path)
     try:
         data = config.data

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from gossipfl.common.addresses import Addresses
+from gossipfl.common.addresses import Addresses, Files
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import read_toml
 from gossipfl.config import FORMAT_KEYS, NodeConfig, build_config
@@ -22,6 +22,7 @@ from gossipfl.data.recordings.folder import tables_in
 from gossipfl.errors import ConfigError
 from gossipfl.node.saved_settings.paths import paths_from
 from gossipfl.node.saved_settings.reading import read_saved
+from gossipfl.runtime.state.linked_files import folder_of_links
 from gossipfl.runtime.state.moving import ADMISSION
 from gossipfl.runtime.state.settings_file import find_settings_file
 
@@ -44,7 +45,9 @@ def machines_of(config: NodeConfig) -> tuple[MachineFiles, ...]:
     for key, own in config.machines.items():
         name = next(iter(own.machine_names), "")
         path = own.data if isinstance(own.data, Path) else None
-        if isinstance(own.data, Addresses):
+        if isinstance(own.data, Files):
+            path = folder_of_links(config.state, own.data)
+        elif isinstance(own.data, Addresses):
             from gossipfl.sources.live.recording import find_place, readable_folder
 
             place = find_place(config.state, name or None, is_only=not key)

@@ -22,6 +22,7 @@ from gossipfl.common.inventory import (
 from gossipfl.common.machine_names import name_key
 from gossipfl.common.older_files import is_older_name, is_private, recognise
 from gossipfl.common.systems import system
+from gossipfl.common.systems.links import is_link, remove_link
 from gossipfl.errors import StateError
 from gossipfl.runtime.state import memory_folder
 from gossipfl.runtime.state.settings_file import NAME, SECRETS, find_settings_file
@@ -38,10 +39,12 @@ STALE_MAX: Final = 100
 _NAME_BYTES_MAX: Final = 4096
 # SQLite makes and deletes these beside each database.
 _BESIDE_DATABASE: Final = re.compile(r"(.+\.db)-(?:wal|shm|journal)")
+# Has the folders of `linked_files.py`.
+LINKED: Final = "rows-of-files"
 # The folders that gossipfl makes. Others are not entered, since they can be the owner's copies.
 _FOLDERS: Final = (
     *("former", "arriving", ".arriving", "leaving", "earlier", "jobs", "kernels"),
-    *("recording", "event-pictures", "devices", "seat", "taken", "rows-of-calls"),
+    *("recording", "event-pictures", "devices", "seat", "taken", "rows-of-calls", LINKED),
 )
 
 
@@ -103,7 +106,7 @@ def _is_own_folder(path: Path) -> bool:
     match path.parent.name:
         case "devices":
             return True
-        case "jobs":
+        case "jobs" | "rows-of-files":
             return re.fullmatch("[0-9a-f]+", path.name) is not None
         case "recording":
             return _is_of_machine(path)
@@ -126,6 +129,8 @@ def delete_written(folder: Path, spared: Collection[Path] = ()) -> None:
     for path in list(folder.iterdir()):
         if memory_folder.is_memory_folder(path):
             memory_folder.remove_folder(folder, path.name)
+        elif folder.parent.name == LINKED and is_link(path):
+            remove_link(path)
     for path in own_folders(folder):
         delete_folder(path, spared)
     # Hidden files go last, because older days are recognised by them.
