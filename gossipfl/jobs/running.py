@@ -1,5 +1,6 @@
 """The services of a node that belong to one model."""
 
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
@@ -33,6 +34,7 @@ from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictor import KEPT
 
 if TYPE_CHECKING:
+    from gossipfl.data.results.matching import Result
     from gossipfl.gossip.loop.seed_service import SeedService
     from gossipfl.jobs.private.batches import Batches
     from gossipfl.jobs.ranges import SummedOffers
@@ -170,6 +172,21 @@ class RunningJob:
         """Returns when a local learner has what was just stored."""
         if self.local is not None:
             await self.local.follow_results()
+
+    async def forget(self, withdrawn: Sequence["Result"]) -> None:
+        """Returns when neither the own model nor the stored one has them. The rows lack them."""
+        context = self.context
+        if self.answering.forget_lessons(min(min(x.since_s, x.given_s) for x in withdrawn)):
+            if self.local is not None:
+                await self.local.update_answers()
+            is_plain = not (self.answering.has_local_rows or context.agreement.protection.measures)
+            if is_plain and isinstance(self.rounds, Rounds):
+                await self.rounds.update_answers()
+        if context.job.has_model:
+            self.model.checkpoints.write_model()
+        else:
+            self.answering.write()
+        await context.journal.save()
 
     async def offer(self, request: OfferRequest) -> bytes:
         """Describes the device's columns for the operator, in the form that the cluster allows."""

@@ -2,6 +2,7 @@
 
 import re
 import runpy
+import shutil
 from contextlib import asynccontextmanager
 from functools import partial
 
@@ -149,6 +150,25 @@ async def test_withdrawn_and_corrected_lessons_lose_their_effect(
         assert await evening(hall) == WARM
         await call(hall, "learn", [{"id": x["id"], "withdraw": True} for x in warm[3::5]])
         assert await evening(hall) == USUAL
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])
+@pytest.mark.parametrize(("count", "learnt_s"), [(4, 0), (30, 120)], ids=["new", "in the model"])
+async def test_a_withdrawal_after_a_start_reaches_the_answers_and_the_store_at_once(
+    autojump_clock, cluster, later, rng, settings, count, learnt_s
+):
+    async with thermostat(cluster, days(rng, 40), **settings) as hall:
+        warm = [lesson | {"id": at} for at, lesson in enumerate(days(rng, count, 2.5)[3::5])]
+        await teach(hall, warm)
+        await trio.sleep(learnt_s)
+        assert await evening(hall) == WARM
+        await cluster.stop(hall)
+        cluster.start(hall)
+        await call(hall, "learn", [{"id": x["id"], "withdraw": True} for x in warm])
+        assert await evening(hall) == USUAL
+        killed = cluster.folder / "killed"  # what a power cut would leave
+        shutil.copytree(hall.home.path, killed, ignore=shutil.ignore_patterns("*.sock"))
+        assert value_of(await trio.to_thread.run_sync(find_model, None, killed)) == USUAL
 
 
 async def test_rows_that_are_taught_again_or_older_undo_no_habit(

@@ -28,6 +28,7 @@ from gossipfl.protocol.gossip.selection import Selector
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.environment import has_threads, run_inline
 from gossipfl.runtime.flags import until_set
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.service import running
 
 if TYPE_CHECKING:
@@ -96,6 +97,7 @@ class Rounds:
         self._asked: Neighbour | None = None
         self._pause_max_s = math.inf if model.mixer.replica.rounds else FIRST_PAUSE_MAX_S
         self._is_stale = False
+        self._learning = QuickLock()
         self._rates = RateControl(self._learner, context.agreement.initial)
         self._evaluated_s = -EVALUATION_INTERVAL_S
         self._app = self._learner if isinstance(self._learner, CountsRounds) else None
@@ -162,7 +164,8 @@ class Rounds:
         await self._pauses.measure()
         self._note_pause()
         self._mixer.apply_rule(self._candidates(), self._releases.keeps_from)
-        await self._learn()
+        async with self._learning:
+            await self._learn()
         if self._pace is not None and self._progress.pause is None:
             self._pace.note_round()
         await self._releases.attend()  # first: it waits until no exchange is open
@@ -192,6 +195,11 @@ class Rounds:
         if self._fallback.mode is Mode.CENTRAL:
             return self._why_fixed or "a seed waits for all its clients"
         return self._why_fixed if self._public_pace is None else self._public_pace.why_awake()
+
+    async def update_answers(self) -> None:
+        """Do that for the device's own model which would otherwise wait for the next round."""
+        async with self._learning:
+            await self._learn_locally()
 
     async def _learn_locally(self) -> None:
         """The part of a round that serves the device's own answers."""

@@ -76,6 +76,7 @@ class AnsweringModel:
     teachers: the former shared models, see answers/local/teachers.py.
     experience: goes with each of these models; see experience.py.
     quick: corrects the one that answers.  late: widens its intervals if labels come late.
+    is_outdated: whether the own model has learnt a withdrawn lesson. The next fit replaces it.
     switching: `use` waits while this is held.  on_switch: `use` calls it.
     """
 
@@ -108,6 +109,8 @@ class AnsweringModel:
         self._release = context.progress.release
         self._fitted: FixedModel | None = None
         self._former = self._restore()
+        self._fitted_s = context.environment.wall_clock()  # neither has learnt a later lesson
+        self.is_outdated = False
         self.late = LateLabels(context, self._freeze, kept.get(stored.WIDENING, 1.0))
         self.quick = QuickKeeper(context, self._present_model, self._take_correction(), self.late)
         self._withdrawals = self._changes.withdrawals
@@ -343,6 +346,18 @@ class AnsweringModel:
             if (own := self.local.own if self.local else self.own) is not None:
                 own.expire()
 
+    def forget_lessons(self, taught_s: float) -> bool:
+        """Whether the own model needs a new fit.  taught_s: of the oldest withdrawn lesson."""
+        own = self.local.own if self.local else self.own
+        if taught_s > self._fitted_s or not (self._awaits_local or (own and own.adapts)):
+            return False
+        self.is_outdated = True
+        if self._awaits_local:  # no rows feed the layer yet
+            self.quick.forget_model()
+        if own is not None:
+            own.expire()
+        return True
+
     @property
     def is_replaced(self) -> bool:
         """Whether a release has replaced what the cluster had learnt, since the last `review`."""
@@ -356,6 +371,12 @@ class AnsweringModel:
             self._release = self._progress.release
         self._follow_withdrawals()
         former = self._former
+        if fitted is not None and _version_of(fitted) != _version_of(self._fitted):
+            self._fitted_s = self._context.environment.wall_clock()
+            if self.is_outdated and former is not None:
+                self._former = fitted
+                former = None  # the handover goes on with the next review
+            self.is_outdated = False
         gives_way = former is not None and await self._gives_way(former, fitted, rounds)
         # The layer comes first, or it would add once more what the new model has learnt.
         coming = fitted if gives_way else self._former or fitted

@@ -91,7 +91,8 @@ class Quality:
     def _can_postpone_fits(self) -> bool:
         """A device with a table must not answer with what a neighbour has just made of it."""
         answering = self._answering
-        has_own = answering.is_former and answering.fixed and answering.fixed.own
+        is_usable = answering.is_former and not answering.is_outdated
+        has_own = is_usable and answering.fixed and answering.fixed.own
         adapts = answering.own is not None and answering.own.adapts
         return bool(has_own) or not (adapts and is_table(self._context.agreement))
 

@@ -59,6 +59,7 @@ class Endpoint:
 
     def __init__(self, job: RunningJob, machine: str) -> None:
         context = self._context = job.context.of_machine(machine)
+        self._job = job
         has_model = job.context.job.has_model
         stage = WithModel(job, machine) if has_model else WithoutModel(job, machine)
         self._stage: WithModel | WithoutModel = stage
@@ -270,6 +271,7 @@ class Endpoint:
             await stage.withdraw(gone)
             waiting.reopen(gone, learnt)
             await ids.save()
+            await self._job.forget(gone)
         return len(gone)
 
     async def _learn(self, requests: Sequence[Any], ids: StoredIds) -> list[Document]:
@@ -369,6 +371,8 @@ class Endpoint:
         await stage.withdraw([*gone.values()])
         waiting.reopen([*gone.values()], learnt)
         await ids.save()
+        if gone:
+            await self._job.forget([*gone.values()])
         return replies
 
     def _with_value(self, results: list[Result], value: object) -> list[Result]:

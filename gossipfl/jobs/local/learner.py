@@ -19,6 +19,7 @@ from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import Moment
 from gossipfl.runtime.flags import until_set
+from gossipfl.runtime.locks import QuickLock
 
 # The least seconds between two updates, and the most usual intervals while nothing changes.
 UPDATE_S: Final = 1.0
@@ -55,6 +56,7 @@ class LocalLearner:
         self._started_s = trio.current_time()
         self._first_round = model.rounds
         self._updates = 0
+        self._updating = QuickLock()
         self._quiet_intervals = 1
         self._knowledge = self._read_knowledge()
         self._measured_rows = self._encoded_rows = self._inputs.seen
@@ -91,7 +93,7 @@ class LocalLearner:
         await self._announce()
         while True:
             self._reader.progress.news = trio.Event()
-            await self._update()
+            await self.update()
             await self._wait()
 
     async def _announce(self) -> None:
@@ -103,6 +105,11 @@ class LocalLearner:
         is_alone = reader.definition.stands_alone
         local = LocalRows(reader.job, inputs, own, reader.progress, is_alone)
         await self._answering.use(local)
+
+    async def update(self) -> None:
+        """Any task can call this."""
+        async with self._updating:
+            await self._update()
 
     async def _update(self) -> None:
         context = self._context

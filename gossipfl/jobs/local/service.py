@@ -1,6 +1,8 @@
 """Runs the local learner of a job while it needs one. Links and rounds never notice a change."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+import trio
 
 from gossipfl.answers.local.definition import is_table
 from gossipfl.errors import GossipFLError
@@ -17,7 +19,10 @@ from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.service import running
 
 if TYPE_CHECKING:
+    from gossipfl.jobs.local.learner import LocalLearner
     from gossipfl.jobs.local.rows import LabelsOf, LocalReader
+
+OPENING_S: Final = 20.0
 
 
 class LocalLearning:
@@ -41,6 +46,7 @@ class LocalLearning:
         self._rehearsing = rehearsing
         self._definer = LocalDefiner(context, answering, rows_of(model.training))
         self._reader: LocalReader | None = None
+        self._learner: LocalLearner | None = None
         self._warning = ""
 
     async def follow_results(self) -> None:
@@ -48,6 +54,17 @@ class LocalLearning:
         self._definer.wake()
         if self._reader is not None:
             await self._reader.follow_results()
+
+    async def update_answers(self) -> None:
+        """Update the own model now. After a start, that has to wait until its rows are read."""
+        answering = self._answering
+        due_s = trio.current_time() + OPENING_S
+        while answering.has_local_rows and not (self._learner and answering.local):
+            if trio.current_time() >= due_s:
+                return
+            await trio.sleep(0.1)
+        if self._learner is not None:
+            await self._learner.update()
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -78,11 +95,12 @@ class LocalLearning:
         self._report(reader.definition)
         reader.labels_of = self._labels_of
         self._reader = reader
+        self._learner = learner
         try:
             async with running(reader, learner):
                 return await self._definer.wait_for_change(definition)
         finally:
-            self._reader = None
+            self._reader = self._learner = None
 
     async def _open(self, definition: LocalDefinition) -> "LocalReader | None":
         from gossipfl.jobs.local.cluster_view import read_knowledge

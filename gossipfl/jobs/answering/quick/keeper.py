@@ -196,7 +196,8 @@ class QuickKeeper:
     async def _learn(self, feed: _Feed, machine: str, new: Dataset | None, lost: bool) -> None:
         """See `TrainingData.after_change`."""
         new = new if new is not None and new.is_labelled else None
-        if new is None and (feed.layer is None or not lost):
+        corrects = feed.layer is not None or self._inherited is not None
+        if new is None and not (lost and corrects):
             return
         async with self._lock:
             if new is None:
