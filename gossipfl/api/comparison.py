@@ -8,11 +8,12 @@ from functools import cached_property, partial
 from os import PathLike
 from pathlib import Path
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import Any, Final, Unpack
 
 import numpy as np
 
 from gossipfl.api.data import Data
+from gossipfl.api.keywords import CompareOptions
 from gossipfl.api.simulate import prepare
 from gossipfl.common.options import keywords_in_errors
 from gossipfl.errors import ConfigError
@@ -25,9 +26,6 @@ from gossipfl.lab.studies.outputs import PLOT_SUFFIXES, Outputs
 from gossipfl.lab.studies.processes import local_engine
 from gossipfl.lab.studies.study import Case, Study, distinct_cases
 from gossipfl.lab.studies.tables import compare as as_text
-
-if TYPE_CHECKING:
-    from gossipfl.api.keywords import CompareOptions
 
 NOTHING: Final = MappingProxyType[str, Any]({})
 # Their threads can crash or block a forked process.

@@ -4,11 +4,12 @@ https://scikit-learn.org/stable/developers/develop.html
 """
 
 import sys
-from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
+from typing import Any, ClassVar, Self, Unpack
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
+from gossipfl.api.keywords import EstimatorOptions
 from gossipfl.api.series import in_order, is_panel, stacked
 from gossipfl.api.simulate import simulate
 from gossipfl.api.simulation import Simulation
@@ -16,9 +17,6 @@ from gossipfl.common.arrays import Float32Array
 from gossipfl.data.preprocessing.arrays import takes_windows, wrong_shape
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ArrayError, StateError
-
-if TYPE_CHECKING:
-    from gossipfl.api.keywords import EstimatorOptions
 
 
 class GossipEstimator:

@@ -14,6 +14,7 @@ from gossipfl.answers.assessing.out_of_range import RangeCheck
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.api.column_order import check_order
 from gossipfl.api.data import Data, find_data, rising_channels
+from gossipfl.api.keywords import LoadOptions, TrainOptions
 from gossipfl.api.layers import Sequential, find_layers
 from gossipfl.api.readings import (
     Readings,
@@ -50,7 +51,6 @@ from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.task import Task
 
 if TYPE_CHECKING:
-    from gossipfl.api.keywords import LoadOptions, TrainOptions
     from gossipfl.jobs.calls.answerer import Answerer
 
 STATE: Final = "~/.gossipfl/node"
@@ -101,7 +101,7 @@ class Model:
     validation: quality on the rows held back from training. None if the model was loaded.
     """
 
-    _answerer: "Answerer | None" = None  # from the first readings by name
+    _answerer: Any = None  # made and imported for the first readings by name
 
     def __init__(
         self,
@@ -200,7 +200,7 @@ class Model:
         return asking.ask_model(self._find_answerer(), readings, explain, range)
 
     def _find_answerer(self) -> "Answerer":
-        answerer = self._answerer
+        answerer: Answerer | None = self._answerer
         if answerer is None or answerer.base is not self.trained:
             from gossipfl.api.asking import open_answerer
 

@@ -11,11 +11,13 @@ from functools import cache, partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack
+from uuid import UUID
 
 import attrs
 import trio
 from numpy.typing import NDArray
 
+from gossipfl.api.keywords import NodeOptions
 from gossipfl.api.model import Model, with_numbered_names
 from gossipfl.api.node_failure import NodeFailure
 from gossipfl.api.node_thread import NodeThread
@@ -62,10 +64,7 @@ from gossipfl.sources.program.merging import MergeWatch
 from gossipfl.tasks.teaching.labels import Label
 
 if TYPE_CHECKING:
-    from uuid import UUID
-
     from gossipfl.api.calling import OwnNode
-    from gossipfl.api.keywords import NodeOptions
 
 LOOK_S: Final = 0.05
 # Seconds for which `start(wait=False)` only asks for the admission.

@@ -3,11 +3,12 @@
 from collections.abc import Callable, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import Any, Final, Unpack
 
 import numpy as np
 
 from gossipfl.api.data import Data, find_data
+from gossipfl.api.keywords import SimulateOptions
 from gossipfl.api.layers import Sequential, find_layers
 from gossipfl.api.model import Model
 from gossipfl.api.simulation import Simulation
@@ -35,11 +36,8 @@ from gossipfl.lab.spec import NODES_MAX, SimulationSpec
 from gossipfl.lab.studies.cases import make_run
 from gossipfl.lab.studies.live import FinalModels, run_here
 from gossipfl.lab.studies.study import Case
+from gossipfl.protocol.compression.plugin import Codec
 from gossipfl.tasks.conflicts import refuse
-
-if TYPE_CHECKING:
-    from gossipfl.api.keywords import SimulateOptions
-    from gossipfl.protocol.compression.plugin import Codec
 
 NODES: Final = 16
 # Programs have loops, and the result has methods.

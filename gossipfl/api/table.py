@@ -3,12 +3,13 @@
 from collections.abc import Iterable, Mapping
 from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Unpack
+from typing import Any, Final, Unpack
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.api.data import Data, find_data
+from gossipfl.api.keywords import ReadOptions
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cleaning.survey import Finding
@@ -24,9 +25,6 @@ from gossipfl.tasks.reading import are_recordings, infer_schema, propose_schema
 from gossipfl.tasks.reading import read as read_dataset
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.spec import ModelSpec
-
-if TYPE_CHECKING:
-    from gossipfl.api.keywords import ReadOptions
 
 MS: Final = 1000
 SHOWN_MAX: Final = 12

@@ -3,9 +3,10 @@
 from collections.abc import Iterable, Mapping
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 from gossipfl.api.data import Data, find_data, is_frame
+from gossipfl.api.keywords import CompareDevicesOptions, ReplayOptions
 from gossipfl.common.options import keywords_in_errors, read_options
 from gossipfl.common.warn import warn_caller
 from gossipfl.errors import ConfigError
@@ -21,9 +22,6 @@ from gossipfl.lab.replay.request import Replayed, replay_logs
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.runtime.outfile import write_whole
 from gossipfl.tasks.spec import ClusterSpec
-
-if TYPE_CHECKING:
-    from gossipfl.api.keywords import CompareDevicesOptions, ReplayOptions
 
 Place = str | PathLike[str]
 

@@ -3,6 +3,7 @@
 import doctest
 import inspect
 import re
+import typing
 from pathlib import Path
 
 import pytest
@@ -49,6 +50,15 @@ def test_signature_help_and_types_have_all_options(name):
     assert all(f" {key}: " in public.__doc__ for key in options)
     typed = getattr(keywords, rest.annotation.removeprefix("Unpack[").removesuffix("]"))
     assert typed.__optional_keys__ == options.keys(), "run scripts/reference"
+
+
+@pytest.mark.parametrize("name", sorted({*gossipfl.__all__} - {"__version__"}))
+def test_the_type_hints_of_a_public_name_and_its_methods_can_be_evaluated(name):
+    public = getattr(gossipfl, name)
+    typing.get_type_hints(public)
+    for key, method in inspect.getmembers(public, inspect.isfunction):
+        if key == "__init__" or not key.startswith("_"):
+            typing.get_type_hints(method)
 
 
 def test_the_reference_has_the_options_of_the_specs(capsys):
