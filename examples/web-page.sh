@@ -1,6 +1,6 @@
 #!/bin/sh
 # An exported model in a web page. All files come from this computer, and no reading leaves the browser.
-# Needs npm, which installs the runtime.
+# Needs Node.js 26 with npm, which installs the runtime.
 #
 #     sh web-page.sh        # then open the address that it prints; Ctrl-C ends it
 set -eu

@@ -47,7 +47,7 @@ jobs:
           fetch-depth: 0  # for the code of earlier releases
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2  # for programs that Debian 12 lacks
+      - uses: mamba-org/setup-micromamba@v3  # for programs that Debian 12 lacks
       - run: .ci/run --shard ${{ matrix.shard }}
 
   # What .ci/run tests under Wine and in an imitation of macOS, on the real systems.
