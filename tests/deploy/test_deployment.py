@@ -1,7 +1,7 @@
 """The guides' commands for SSH, systemd, images and Kubernetes, with the real programs.
 
 The device is a booted Debian system. That system also stands in for the base image of containers.
-Neither has a network, so pip finds the packages in a folder.
+Neither has a network, so pip and uv find the packages and Python in folders.
 """
 
 import json
@@ -26,6 +26,7 @@ from tests.deploy.guides import (
     mentioned,
     needs_clone,
     needs_system,
+    offer_python,
     script_of,
     shell,
 )
@@ -56,8 +57,14 @@ def system(clone) -> Iterator[Path]:
     """A copy of the Debian system, with the packages that the wheel needs."""
     tree = clone.with_name("system")
     subprocess.run(["cp", "--archive", DEBIAN, tree], check=True)
-    download_packages(clone, tree / "srv/packages")
+    download_packages(clone, tree / "srv/packages", "pip", "uv")
     (tree / "etc/pip.conf").write_text("[global]\nno-index = yes\nfind-links = /srv/packages\n")
+    offer_python(tree / "srv/python", "/opt/python/bin/python3.14", seen_at=Path("/srv/python"))
+    (tree / "etc/uv").mkdir()
+    (tree / "etc/uv/uv.toml").write_text(
+        'no-index = true\nfind-links = ["/srv/packages"]\n'
+        'python-downloads-json-url = "/srv/python/downloads.json"\n'
+    )
     yield tree
     shutil.rmtree(tree)
 
@@ -109,8 +116,10 @@ def test_a_device_is_installed_by_ssh_runs_as_a_service_and_is_updated(on_comput
         quoted = shlex.quote(shlex.quote(script)).replace("\n", "'$'\\n''")
         return on_computer(f"ssh pi@kitchen bash -xc {quoted}")
 
-    _, install = commands_of("installation.md#on-a-device")
+    _, prepare, install = commands_of("installation.md#on-a-device")
     for_user, linger, for_system = commands_of(f"{PAGE}#systemd")
+    # Like Raspberry Pi OS, it then has only an older Python, without pip.
+    on_computer("ssh pi@kitchen sudo rm /usr/local/bin/python3.14", prepare)
     assert "which the package has" in on_computer(install, f"scp {READINGS} pi@kitchen:")
     card, reset = commands_of("one-image.md#a-memory-card")
     on_device(card.partition("\nscp ")[0], "gossipfl service remove node")

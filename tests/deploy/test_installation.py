@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import shutil
 import tempfile
 import zipfile
@@ -20,6 +21,7 @@ from tests.deploy.guides import (
     mentioned,
     needs_clone,
     needs_system,
+    offer_python,
     shell,
 )
 from tests.equipment.mosquitto import free_port
@@ -28,6 +30,7 @@ from tests.loopback.agreement import agree_to_the_bit
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), needs_clone]
 PAGE = "installation.md"
 DOCTOR = "doctor --no-mdns --listen 127.0.0.1:0"
+OWN_ENVIRONMENT = "python3.14 -m venv .venv", ". .venv/bin/activate"
 # An emulated Raspberry Pi, without the checkout and the Numba that this system has for other tests.
 ON_AARCH64 = str(ROOT / "scripts/lab/aarch64"), "env", "-u", "PYTHONPATH"
 
@@ -35,7 +38,7 @@ ON_AARCH64 = str(ROOT / "scripts/lab/aarch64"), "env", "-u", "PYTHONPATH"
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory) -> Path:
     clone = copy_clone(tmp_path_factory.mktemp("installation"))
-    build, _ = commands_of(f"{PAGE}#on-a-device")
+    build, _, _ = commands_of(f"{PAGE}#on-a-device")
     shell(clone, build)
     return clone
 
@@ -83,6 +86,22 @@ def test_many_devices_install_from_a_web_server(clone, wheel, tmp_path):
     assert "which the package has" in found
 
 
+def test_the_downloads_for_a_device_do_not_depend_on_the_computer(tmp_path):
+    """pip evaluates markers for the computer that runs it, so it must not see any."""
+    clone = copy_clone(tmp_path)
+    download, _ = commands_of(f"{PAGE}#devices-without-internet")
+    assert "--no-deps" in download
+    assert not set(download) & set("\\*&$")  # PowerShell reads them in another way
+    printed = shell(clone, "mkdir dist", *OWN_ENVIRONMENT, download)
+    assert re.search(
+        r"https://\S+/cpython-3\.14\.\S+-aarch64-unknown-linux-gnu\S+\.tar\.gz", printed
+    )
+    assert ";" not in (clone / "dist/requirements.txt").read_text()
+    names = {path.name.partition("-")[0] for path in clone.glob("dist/*.whl")}
+    assert {"jeepney", "numpy"} <= names
+    assert not {"pywin32", "psutil", "numba", "llvmlite"} & names
+
+
 @pytest.fixture
 def home_on_aarch64() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="home-", dir=AARCH64) as folder:
@@ -99,13 +118,17 @@ async def test_a_raspberry_pi_without_internet_installs_the_wheel_and_learns_wit
 ):
     (home_on_aarch64 / "dist").mkdir()
     shutil.copy(wheel, home_on_aarch64 / "dist")
-    shell(home_on_aarch64, *commands_of(f"{PAGE}#devices-without-internet"))
+    download, install = commands_of(f"{PAGE}#devices-without-internet")
+    for name in "pyproject.toml", "constraints.txt":
+        shutil.copy(ROOT / name, home_on_aarch64)
+    shell(home_on_aarch64, *OWN_ENVIRONMENT, download)
+    offer_python(home_on_aarch64 / "dist", "/usr/bin/python3.14")
     home = seen_on_aarch64(home_on_aarch64)
     found = shell(
         home_on_aarch64,
         f"cd {home} && export HOME={home}",
-        "python3.14 -m venv gossipfl && . gossipfl/bin/activate",
-        mentioned(PAGE, "pip install --no-index --find-links dist gossipfl") + " --no-compile",
+        install,
+        ". gossipfl/bin/activate",
         "! python -c 'import numba' && ! python -c 'import llvmlite'",
         f"gossipfl {DOCTOR}",
         inside=ON_AARCH64,

@@ -48,14 +48,14 @@ PROGRAMS: Final = {
         "pip",
         "python",
         "python3",
-        "python3.14",
+        "micromamba",
         "micropython",
         "flwr",
         "arecord",
         "kubectl",
     ),
-    *("cd", "chmod", "curl", "export", "git", "mkdir", "podman", "scp", "sudo", "watch"),
-    *("./scripts/firmware", "./scripts/setup", "scripts/wheel"),
+    *("cd", "chmod", "curl", "export", "git", "mkdir", "podman", "scp", "ssh", "sudo", "tar", "watch"),
+    *("./scripts/firmware", "./scripts/install", "./scripts/setup", "scripts/wheel"),
 }
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these
 # sections are those of compiled code with 256-bit vectors. Other processors compare the words.
