@@ -26,7 +26,7 @@ COMPARED_BYTES: Final = 4 * 2**20
 # Number of files that are read for the predictions of a day.
 NEWEST_MAX: Final = 24
 # The whole name of a log, then a number or a date. In log-2.csv, the number can be a machine's.
-_ROTATED: Final = re.compile(r"(.+?)[.-]\d[\d_-]*(?:\.(?:gz|bz2|xz|zip))?")
+_ROTATED: Final = re.compile(r"(.+?)[.-]\d[\d_-]*(?:\.(?:gz|bz2|xz|zst|zip))?")
 
 
 def is_still(changed_ns: int, now_s: float) -> bool:

@@ -7,9 +7,9 @@ from typing import Final
 
 from gossipfl.common.systems import system
 from gossipfl.data.cursors.files import Mark, relatives
+from gossipfl.data.readers.endings import PACKED
 from gossipfl.errors import DataError
 
-PACKED: Final = (".gz", ".bz2", ".xz", ".zip")
 # Number of the newest compressed files that are searched.
 PACKED_MAX: Final = 8
 

@@ -1,6 +1,5 @@
 """Reads rows with the group that each belongs to, such as the person who wore the watch."""
 
-import zipfile
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +13,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays, as_windows
 from gossipfl.data.preprocessing.labels import labels_of
 from gossipfl.data.readers.endings import is_npz
+from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.data.table import missing_columns
@@ -84,7 +84,7 @@ def _array(path: Path) -> Groups:
     try:
         with np.load(path, allow_pickle=False) as archive:
             return np.asarray(archive[GROUP_ARRAY]).reshape(-1)
-    except OSError, ValueError, KeyError, zipfile.BadZipFile:
+    except (*DAMAGE, OSError, KeyError):
         raise DataError(
             f"{path}: no array '{GROUP_ARRAY}' with a group per row; add one, or use iid"
         ) from None

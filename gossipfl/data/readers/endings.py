@@ -41,6 +41,7 @@ DECODED_PICTURES: Final = (".jpg", ".jpeg", ".jfif", ".png", ".webp", ".bmp")
 # The decoder refuses these with a remedy. Otherwise they would be left out in silence.
 OTHER_PICTURES: Final = (".heic", ".heif", ".avif", ".gif", ".tif", ".tiff", ".jxl", ".pgm", ".ppm")
 PICTURES: Final = Kind(endings=(*DECODED_PICTURES, *OTHER_PICTURES))
+PACKED: Final = (".gz", ".bz2", ".xz", ".zst", ".zip")
 KINDS: Final = (
     TEXT,
     Kind(
@@ -60,7 +61,7 @@ KINDS: Final = (
     ARRAYS,
     AUDIO,
     PICTURES,
-    Kind(endings=(".gz", ".bz2", ".xz", ".zip"), reader="gossipfl.data.readers.packed:read_packed"),
+    Kind(endings=PACKED, reader="gossipfl.data.readers.packed:read_packed"),
 )
 SUFFIXES: Final = tuple(ending for kind in KINDS if kind.in_folders for ending in kind.endings)
 # Read in a folder that has none of those. Beside tables, they are usually settings or reports.

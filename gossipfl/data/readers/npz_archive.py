@@ -4,9 +4,11 @@ Pickled data is refused, and sizes are checked before memory is allocated.
 """
 
 import contextlib
+import lzma
 import math
 import zipfile
 import zlib
+from compression import zstd
 from pathlib import Path
 from typing import IO
 
@@ -20,15 +22,10 @@ ARRAY_BYTES_MAX = 512 * 2**20
 KEYS = (("X", "y"), ("X_train", "y_train"))
 RATES = {"rate", "rate_hz", "sample_rate", "sampling_rate", "fs", "sr"}
 
-# Exceptions of zipfile for damaged archives. ValueError: names that cannot be decoded.
-DAMAGE = (
-    zipfile.BadZipFile,
-    zlib.error,
-    EOFError,
-    NotImplementedError,
-    RuntimeError,
-    ValueError,
-)
+# What zipfile and its decompressors raise for damaged archives. That of bzip2 raises OSError.
+# RuntimeError: a password, or an unknown method.  ValueError: names that cannot be decoded.
+_OF_DECOMPRESSORS = (zlib.error, lzma.LZMAError, zstd.ZstdError, EOFError)
+DAMAGE = (*_OF_DECOMPRESSORS, zipfile.BadZipFile, RuntimeError, ValueError)
 
 
 def load(path: Path, *, needs_target: bool = True) -> Arrays:

@@ -6,8 +6,8 @@ import lzma
 import os
 import tempfile
 import zipfile
-import zlib
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import contextmanager
 from pathlib import Path
 from typing import IO, Any, Final
@@ -17,6 +17,7 @@ import attrs
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.converted import convert_once
 from gossipfl.data.readers.faults import check_text
+from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX
 from gossipfl.data.readers.text.reader import read_text
@@ -24,8 +25,7 @@ from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
 _CHUNK: Final = 2**20
-_OPENERS: Final[dict[str, Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open}
-_DAMAGE: Final = (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile, zipfile.BadZipFile)
+_OPENERS: Final[Any] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open, ".zst": zstd.open}
 
 
 def read_packed(path: Path, selection: Selection, given: FileFormat) -> Table:
@@ -84,10 +84,10 @@ def _unpack(path: Path, text: Path, start: bytes) -> None:
                             "keep fewer rows"
                         )
                     result.write(chunk)
-        except _DAMAGE:
-            raise DataError(f"{path}: damaged or not complete; copy it again") from None
-        except NotImplementedError, RuntimeError:  # an unusual method, or a password
+        except RuntimeError:  # an unusual method, or a password
             raise DataError(f"{path}: cannot be unpacked here; unpack it first") from None
+        except (*DAMAGE, gzip.BadGzipFile):
+            raise DataError(f"{path}: damaged or not complete; copy it again") from None
 
 
 def _open_member(path: Path) -> IO[bytes]:

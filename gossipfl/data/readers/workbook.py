@@ -2,8 +2,6 @@
 
 import csv
 import tempfile
-import zipfile
-import zlib
 from collections.abc import Collection, Iterator
 from functools import partial
 from pathlib import Path
@@ -16,6 +14,7 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers import excel, opendocument
 from gossipfl.data.readers.converted import convert_once
+from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.readers.packed import read_copy
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.encoding import FILE_BYTES_MAX
@@ -24,10 +23,7 @@ from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 
 # What openpyxl and XML parsers raise for damaged workbooks.
-_DAMAGE: Final = (
-    *(zipfile.BadZipFile, zlib.error, ParseError, EOFError, NotImplementedError, RuntimeError),
-    *(AttributeError, LookupError, TypeError, ValueError),
-)
+_DAMAGE: Final = (*DAMAGE, ParseError, AttributeError, LookupError, TypeError)
 
 
 def read_workbook(path: Path, selection: Selection, given: FileFormat) -> Table:

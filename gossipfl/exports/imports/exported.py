@@ -61,7 +61,7 @@ def read_exported_tflite(content: bytes) -> TrainedModel | None:
                 raise ConfigError(INTEGERS)
             info = archive.getinfo(DESCRIPTION)
             text = archive.read(info).decode() if info.file_size <= DESCRIPTION_MAX else ""
-    except (*DAMAGE, KeyError):
+    except (*DAMAGE, OSError, KeyError):
         return None
     return _read(text, _of_tflite(content), _of_tflite, tflite_file)
 

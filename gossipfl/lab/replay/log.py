@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Final
 
 import numpy as np
 from attrs import evolve, frozen
@@ -15,6 +14,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
 from gossipfl.data.readers.device_formats import MachineFiles, NodeFormat, beside_node
+from gossipfl.data.readers.endings import PACKED
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.sampling.origin import Arrival, arrival_of
@@ -30,8 +30,6 @@ from gossipfl.node.saved_settings.device_files import describes_device, machines
 from gossipfl.sources.machine_files import REPEATED
 from gossipfl.tasks.anomaly_detection.columns import ROWS_MIN
 from gossipfl.tasks.registry import task_of
-
-PACKED: Final = (".gz", ".bz2", ".xz", ".zip")
 
 
 @frozen

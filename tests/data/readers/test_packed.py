@@ -7,15 +7,17 @@ import io
 import lzma
 import sys
 import zipfile
+from compression import zstd
 
 import numpy as np
 import openpyxl
 import pytest
 
+import gossipfl
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers import packed, workbook
 from gossipfl.data.schema_inference.opening import survey_file
-from gossipfl.errors import DataError
+from gossipfl.errors import ConfigError, DataError
 from gossipfl.tasks.reading import infer_schema, propose_schema, read, read_inputs
 
 HEADER = ("time", "temp", "hum", "label")
@@ -44,6 +46,7 @@ PACK = {
     "d.csv.gz": gzip.compress,
     "d.csv.bz2": bz2.compress,
     "d.csv.xz": lzma.compress,
+    "d.csv.zst": zstd.compress,
     "D.ZIP": lambda content: zipped(content, "folder/", "folder/d.csv", "__MACOSX/d.csv"),
 }
 
@@ -166,3 +169,23 @@ def test_without_openpyxl_the_error_names_the_install_command(tmp_path, monkeypa
     monkeypatch.setitem(sys.modules, "openpyxl", None)
     with pytest.raises(DataError, match=r"pip install 'gossipfl\[excel\]'"):
         infer_schema(path, "label")
+
+
+@pytest.mark.parametrize("method", [zipfile.ZIP_ZSTANDARD, zipfile.ZIP_LZMA, zipfile.ZIP_BZIP2])
+@pytest.mark.parametrize(
+    ("name", "member"), [("d.zip", "a.csv"), ("d.npz", "X.npy"), ("d.ods", "content.xml")]
+)
+def test_damage_is_named_for_each_method_of_compression(tmp_path, name, member, method):
+    path = tmp_path / name
+    with zipfile.ZipFile(path, "w", method) as archive:
+        archive.writestr(member, TEXT)
+        if name == "d.npz":
+            archive.writestr("y.npy", TEXT)
+    start = 30 + len(member) + 4 * (method == zipfile.ZIP_LZMA)
+    content = path.read_bytes()
+    path.write_bytes(content[:start] + b"\xff" * 8 + content[start + 8 :])
+    with pytest.raises(DataError, match="damaged"):
+        infer_schema(path, "label")
+    if name == "d.npz":
+        with pytest.raises(ConfigError, match="damaged"):
+            gossipfl.load(path)
