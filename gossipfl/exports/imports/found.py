@@ -24,6 +24,7 @@ class Found:
     scale: (mean, inverse deviation) of each input, or None.
     outputs: units of the last layer.  answer: what they are.
     classes, features: names of outputs and of one row's inputs, if the file has them.
+    codes: f32[k, inputs], numbers that stand for a missing reading, or NaN.
     """
 
     layers: tuple[Layer, ...]
@@ -35,6 +36,7 @@ class Found:
     answer: Answer
     classes: tuple[str, ...]
     features: tuple[str, ...] = ()
+    codes: NDArray[np.float32] | None = None
 
     @classmethod
     def of(

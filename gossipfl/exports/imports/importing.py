@@ -12,6 +12,7 @@ from attrs import frozen
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import read_bytes
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.preprocessing.arrays import input_offsets
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
@@ -219,7 +220,14 @@ def _of_tflite(content: bytes, describe: MakeSchema) -> Imported:
 
 def _of_numpy(content: bytes, describe: MakeSchema) -> Imported:
     found = read_numpy(content)
-    return Imported(build(found, describe(found)), ())
+    schema = describe(found)
+    codes = tuple(
+        (name, float(str(code)))  # -999.9, and not its nearest float32
+        for name, places in zip(schema.row_columns, schema.places, strict=False)
+        for code in (() if found.codes is None else found.codes[:, places[0]])
+        if np.isfinite(code)
+    )
+    return Imported(attrs.evolve(build(found, schema), known=KnownFormat(input_codes=codes)), ())
 
 
 def _built(found: Found, describe: MakeSchema, runtime: Runtime, *, is_coarse: bool) -> Imported:

@@ -33,9 +33,9 @@ def read_numpy(content: bytes) -> Found:
     arrays = _arrays(content)
     scale = [arrays.pop(name, None) for name in SCALE]
     is_exported = arrays.pop("layers", None) is not None
+    codes = arrays.pop("codes", None) if is_exported else None
     if is_exported:
         arrays.pop("replacements", None)
-        arrays.pop("codes", None)
         arrays = {name: array for name, array in arrays.items() if not name.startswith("imputer_")}
     names = {
         name: tuple(map(str, arrays.pop(name, np.zeros(0)).ravel()))
@@ -54,7 +54,7 @@ def read_numpy(content: bytes) -> Found:
     softmax = flow if names["classes"] and is_exported else None
     found = Found.of(assembly, flow, softmax, names["classes"])
     answer: Answer = "sigmoid" if names["labels"] else "values" if names["values"] else found.answer
-    return attrs.evolve(found, answer=answer, features=names["features"])
+    return attrs.evolve(found, answer=answer, features=names["features"], codes=codes)
 
 
 def _arrays(content: bytes) -> dict[str, Array]:
@@ -65,7 +65,7 @@ def _arrays(content: bytes) -> dict[str, Array]:
             if len(names) > ARRAYS_MAX:
                 raise ConfigError(f"it has {len(names):,} arrays, at most {ARRAYS_MAX} are read")
             return {name: read_member("the file", archive, name) for name in names}
-    except DAMAGE:
+    except (*DAMAGE, OSError):
         raise ConfigError("damaged or not an NPZ file: save it with numpy.savez") from None
     except DataError as error:
         raise ConfigError(str(error)) from None
