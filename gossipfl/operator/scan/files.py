@@ -2,27 +2,36 @@
 
 import bz2
 import gzip
+import io
 import lzma
 import os
+import re
 import stat
 import tarfile
+import tempfile
 import zipfile
-import zlib
 from collections.abc import Callable, Iterator, Sequence
+from compression import zstd
 from contextlib import nullcontext
 from fnmatch import fnmatch
+from itertools import groupby
 from pathlib import Path
 from typing import IO, Any, Final
 
 from attrs import frozen
 
+from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.errors import DataError
+from gossipfl.operator.scan import patterns
 from gossipfl.operator.scan.patterns import LENGTH_MAX, Secret, find_secrets, looks_random, secret
 from gossipfl.protocol.security.marks import SECRET_BYTES
 
 PIECE_BYTES: Final = 4 * 1024 * 1024
 # Unpacked bytes of one archive. More is an error, because a small archive can contain petabytes.
 UNPACKED_MAX: Final = 16 * 1024**3
+DEPTH_MAX: Final = 8
+# Bytes before a ZIP archive, as in a program that unpacks itself. They are searched in memory.
+PREFIX_MAX: Final = 256 * 1024**2
 # Findings in one file. More of them do not help.
 FINDINGS_MAX: Final = 100
 # Keys of gossipfl 0.1.0 have no mark.
@@ -31,20 +40,17 @@ _SETTINGS: Final = frozenset({
     ".cfg", ".conf", ".env", ".ini", ".json", ".nmconnection", ".properties", ".toml", ".yaml",
     ".yml",
 })  # fmt: skip
-_SKIPPED_FOLDERS: Final = frozenset({".git", "__pycache__"})
+_GIT_OBJECTS: Final = re.compile(r".*objects(?=.pack.pack-|.[\da-f]{2}.[\da-f]{38})")
 # By the first bytes of a compressed file.
 _PACKED: Final[dict[bytes, Callable[..., Any]]] = {
     b"\x1f\x8b": gzip.open,
     b"BZh": bz2.open,
     b"\xfd7zXZ\0": lzma.open,
+    b"\x28\xb5\x2f\xfd": zstd.open,
 }
 _TAR: Final = b"ustar"
 _TAR_OFFSET: Final = 257
 _CONTROL: Final = bytes({*range(32)} - {*b"\t\n\f\r\x1b"})
-_DAMAGED: Final = (
-    EOFError, OSError, RuntimeError, ValueError, lzma.LZMAError, tarfile.TarError,
-    zipfile.BadZipFile, zlib.error, NotImplementedError,
-)  # fmt: skip
 
 
 @frozen
@@ -70,60 +76,108 @@ class Unreadable:
 
 
 def scan(paths: Sequence[Path], exclude: Sequence[str] = ()) -> Iterator[Finding | Unreadable]:
-    """What is found in these files and folders. Links are not followed.
+    """What is found in these files and folders, and all in them that was not read.
 
     exclude: patterns of paths to leave out, such as `tests/*`, relative to the folder.
     Raises DataError if a path does not exist.
     """
     for path in paths:
-        if not path.exists():
-            raise DataError(f"{path} does not exist")
-        for file in _files(path, exclude) if path.is_dir() else [path]:
-            try:
-                with file.open("rb") as content:
-                    budget = _Budget()
-                    for name, member in _members(str(file), content):
-                        yield from _scan_content(name, member, budget)
-            except _DAMAGED as error:
-                yield Unreadable(str(file), getattr(error, "strerror", None) or str(error))
+        # All objects of a Git repository give the same entry.
+        yield from (each for each, _ in groupby(_scan_path(path, path, exclude)))
 
 
-def _files(folder: Path, exclude: Sequence[str]) -> Iterator[Path]:
-    for directory, folders, names in os.walk(folder):
-        inner = Path(directory)
+def _scan_path(path: Path, top: Path, exclude: Sequence[str]) -> Iterator[Finding | Unreadable]:
+    try:
+        mode = path.stat(follow_symlinks=path == top).st_mode
+        if stat.S_ISDIR(mode):
+            for inner in sorted(path.iterdir()):
+                if not any(fnmatch(str(inner.relative_to(top)), each) for each in exclude):
+                    yield from _scan_path(inner, top, exclude)
+        elif stat.S_ISLNK(mode) and _leads_outside(path, top):
+            yield Unreadable(str(path), "it is a link out of the folder; scan its target too")
+        elif stat.S_ISREG(mode) or path == top:  # in a folder, pipes and devices store nothing
+            with _File(io.FileIO(path)) as file:
+                yield from _scan_file(str(path), file, _Budget(), 0)
+    except OSError as error:
+        if path == top and isinstance(error, FileNotFoundError):
+            raise DataError(f"{path} does not exist") from None
+        yield Unreadable(str(path), error.strerror or str(error))
 
-        def is_wanted(name: str, inner: Path = inner) -> bool:
-            relative = str((inner / name).relative_to(folder))
-            return not any(fnmatch(relative, pattern) for pattern in exclude)
 
-        folders[:] = sorted(filter(is_wanted, set(folders) - _SKIPPED_FOLDERS))
-        for name in sorted(filter(is_wanted, names)):
-            # A pipe or a device could block for ever.
-            if stat.S_ISREG((inner / name).lstat().st_mode):
-                yield inner / name
+def _leads_outside(link: Path, top: Path) -> bool:
+    """In a mounted image, an absolute link means the image's own file."""
+    is_in_image = os.path.lexists(f"{top}{link.readlink()}")
+    return link.exists() and not is_in_image and not link.resolve().is_relative_to(top.resolve())
 
 
-def _members(name: str, file: IO[bytes]) -> Iterator[tuple[str, IO[bytes]]]:
-    """The names and contents of the files in an archive, or else of the unpacked file itself."""
-    head = file.read(8)
-    if zipfile.is_zipfile(file):
-        with zipfile.ZipFile(file) as zipped:
-            for entry in (each for each in zipped.infolist() if not each.is_dir()):
-                with zipped.open(entry) as part:
-                    yield f"{name}!{entry.filename}", part
+class _File(io.BufferedReader):
+    """Notes its end, because bz2 and lzma ignore other data that follows theirs."""
+
+    has_ended = False
+
+    def read(self, size: int | None = -1) -> bytes:
+        content = super().read(size)
+        self.has_ended = not content
+        return content
+
+
+def _scan_file(
+    name: str, file: _File, budget: _Budget, depth: int
+) -> Iterator[Finding | Unreadable]:
+    try:
+        for inner, member in _members(name, file):
+            content = io.BufferedReader(member)
+            is_nested = member is not file and patterns.PACKED.match(content.peek())
+            if history := _GIT_OBJECTS.match(inner):
+                yield Unreadable(history[0], "it is Git's history; if you ship none, exclude .git")
+            elif is_nested and depth < DEPTH_MAX:
+                # Readers of archives seek, which is very slow in compressed data.
+                with tempfile.TemporaryFile() as copy, _File(copy.raw) as copied:
+                    while piece := content.read(PIECE_BYTES):
+                        budget.take(copy.write(piece))
+                    copy.seek(0)
+                    yield from _scan_file(inner, copied, budget, depth + 1)
+            else:
+                yield from _scan_content(inner, content, budget)
+            content.detach()
+    except (*DAMAGE, OSError, tarfile.TarError) as error:
+        yield Unreadable(name, getattr(error, "strerror", None) or str(error))
+
+
+def _members(name: str, file: _File) -> Iterator[tuple[str, Any]]:
+    """The names and contents of all parts of an archive, or else of the unpacked file itself."""
+    head = file.read(_TAR_OFFSET + len(_TAR))
+    unpack = next((each for magic, each in _PACKED.items() if head.startswith(magic)), None)
+    # `is_zipfile` looks only at the end, which can be the last member of a tar archive.
+    if not (unpack or head.endswith(_TAR)) and zipfile.is_zipfile(file):
+        yield from _zip_members(name, file)
         return
     file.seek(0)
-    unpack = next((each for magic, each in _PACKED.items() if head.startswith(magic)), nullcontext)
-    with unpack(file) as unpacked:
+    with (unpack or nullcontext)(file) as unpacked:
         is_archive = unpacked.read(_TAR_OFFSET + len(_TAR)).endswith(_TAR)
         unpacked.seek(0)
-        if not is_archive:
-            yield name, unpacked
-            return
-        with tarfile.open(fileobj=unpacked, mode="r:") as archive:
-            for member in archive:
-                if member.isreg() and (content := archive.extractfile(member)) is not None:
-                    yield f"{name}!{member.name}", content
+        if is_archive:
+            with tarfile.open(fileobj=unpacked, mode="r:") as archive:
+                for member in (each for each in archive if not (each.islnk() or each.issym())):
+                    if (content := archive.extractfile(member)) is not None:
+                        yield f"{name}!{member.name}", content
+            unpacked.seek(archive.offset)  # tarfile stops at the first block that is no header
+        yield f"{name}!(end)" if is_archive else name, unpacked
+    if unpack and not file.has_ended:
+        raise ValueError("it was not read to its end; other data may follow the compressed data")
+
+
+def _zip_members(name: str, file: _File) -> Iterator[tuple[str, Any]]:
+    with zipfile.ZipFile(file) as zipped:
+        for entry in zipped.infolist():
+            with zipped.open(entry) as part:
+                yield f"{name}!{entry.filename}", part
+    before = min((each.header_offset for each in zipped.infolist()), default=zipped.start_dir)
+    file.seek(0)
+    yield name, io.BytesIO(file.read(min(before, PREFIX_MAX)) + zipped.comment)
+    file.seek(-len(zipped.comment) - patterns.ZIP_END_BYTES, os.SEEK_END)
+    if before > PREFIX_MAX or not file.read().startswith(patterns.ZIP_END):
+        raise ValueError("it has other data beside the ZIP archive")
 
 
 class _Budget:
@@ -138,15 +192,17 @@ class _Budget:
             raise ValueError(f"only the first {UNPACKED_MAX >> 30} GiB were scanned")
 
 
-def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Finding]:
+def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Finding | Unreadable]:
     """Reads pieces that overlap, so that a secret on their border is found once."""
     base = name.rpartition("!")[2].rpartition("/")[2].lower()
+    base = re.sub(r"\.(gz|bz2|xz|zst)$", "", base)
     is_settings = base.startswith(".env") or os.path.splitext(base)[1] in _SETTINGS
     kept = b""
     start = 0
     lines = 0
     is_text = True
     found = 0
+    packed = None
     while True:
         new = file.read(PIECE_BYTES)
         budget.take(len(new))
@@ -165,6 +221,9 @@ def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Findi
                 place = f"line {line}" if is_text else f"offset {start + each.offset:#x}"
                 yield Finding(name, place, each.what, each.remedy)
                 found += 1
+        if packed is None and (packed := patterns.find_packed(piece)) is not None:
+            place = f"offset {start + packed:#x}"
+            yield Unreadable(name, f"it is packed or encrypted at {place}; unpack or mount it")
         if is_last or found >= FINDINGS_MAX:
             return
         keep = 2 * LENGTH_MAX

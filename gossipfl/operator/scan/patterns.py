@@ -90,6 +90,28 @@ _HARMLESS: Final = re.compile(
     rb"""|(?:true|false|null|none)\b|[\^>=]{0,2}\d+\.\d+\.\d+)""",
     re.IGNORECASE,
 )
+# How formats begin that hide their content from a search of the bytes.
+PACKED: Final = re.compile(
+    rb"\x1f\x8b\x08[\0-\x1f]|BZh\d1AY|\xfd7zXZ\0|\x1f\x9d\x90|\x89LZO"  # gzip, bzip2, xz, .Z, lzop
+    rb"|\x28\xb5\x2f\xfd|P\*M\x18|\x04\x22M\x18|\x02!L\x18"  # Zstandard, LZ4
+    rb"|LZIP\x01|\]\0\0..\xff{8}|7z\xbc\xaf|Rar!\x1a|MSCF\0"  # lzip, LZMA, 7z, RAR, CAB
+    rb"|PK\x03\x04|.{257}ustar[\0 ]|07070[12][\dA-Fa-f]{104}"  # ZIP, tar, cpio
+    rb"|!<arch>\ndebian|\xed\xab\xee\xdb|PACK\0\0\0[\x02\x03]|# v\d git bundle"  # deb, RPM, Git
+    rb"|hsqs..\0\0|\x45\x3d\xcd\x28|\xe2\xe1\xf5\xe0"  # SquashFS, cramfs, EROFS
+    rb"|UBI#\x01|\x31\x18\x10\x06|\x85\x19(?:\x03\x20|\x01\xe0)"  # UBI, UBIFS, JFFS2
+    rb"|\x27\x05\x19\x56|\x3a\xff\x26\xed|QFI\xfb|KDMV.\0"  # U-Boot, Android, QEMU, VMware
+    rb"|LUKS\xba\xbe|Salted__|age-encryption|-----BEGIN PGP MESSAGE",
+    re.DOTALL,
+)
+ZIP_END: Final = b"PK\5\6"
+ZIP_END_BYTES: Final = 22
+
+
+def find_packed(piece: bytes) -> int | None:
+    """The offset of the first packed or encrypted data, at a place where a file can begin."""
+    found = (at for at in range(0, len(piece), BLOCK_BYTES) if PACKED.match(piece, at))
+    ends_as_zip = piece[-ZIP_END_BYTES:].startswith(ZIP_END)
+    return next(found, len(piece) - ZIP_END_BYTES if ends_as_zip else None)
 
 
 def find_secrets(piece: bytes, *, is_settings: bool = False) -> Iterator[Secret]:
