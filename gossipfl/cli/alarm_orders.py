@@ -13,7 +13,7 @@ import trio
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json
 from gossipfl.common.local_time import timestamp
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import expand, readable
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.view import Delivery, OpenAlarm
@@ -117,7 +117,7 @@ def _order(state: Path, machine: str | None, keys: dict[str, str | float | None]
 
 
 def _ask(state: Path, what: str, **more: str) -> Answer:
-    if not expand(state).is_dir():
+    if not readable(state).is_dir():
         raise StateError(f"no node has run in {state}: name its directory with --state")
     home = Home(expand(state))
     answer = trio.run(partial(ask, home.status_socket, what, "node", True, **more))

@@ -15,7 +15,7 @@ from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
 from gossipfl.cluster.draft import Draft
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import readable
 from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.audit.chain import Entry, Span
@@ -58,7 +58,7 @@ def command(state: Path, since: str | None, as_json: bool) -> None:
 
     if since is not None and not _NOTED.fullmatch(since.lower()):
         raise ConfigError(f"--since {since[:70]}: a hash has {DIGITS_MIN} to 64 digits 0-9 and a-f")
-    path = expand(find_state(state))
+    path = readable(find_state(state))
     if (path / "devices").is_dir():
         raise StateError(f"{path} is a gateway: choose a device with --state {path}/devices/NAME")
     if not (path / "state.db").exists():

@@ -16,7 +16,7 @@ from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.support.key_directory import find_key_directory
 from gossipfl.cli.support.watching import ask_node, watch_state
 from gossipfl.common.listing import join
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import readable
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.invitations.book import Book, Offer
@@ -115,7 +115,7 @@ def invite(
         raise ConfigError("--list and --withdraw stand alone: run one command for each")
     if replace is not None and devices > 1:
         raise ConfigError("--replace is for one device: leave out --devices")
-    state = expand(state).absolute()
+    state = readable(state).absolute()
     book = Book(Operator(find_key_directory(cluster, state, "invite")))
     if lists:
         _print_list(book)

@@ -9,7 +9,7 @@ import click
 from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json, print_note, write_text
 from gossipfl.common.listing import count_of, join_names
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import readable
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.words import in_zone, stretch
@@ -98,7 +98,7 @@ def command(  # noqa: PLR0913
     true value as TARGET=VALUE, such as moisture=12.5, for the row at --since.
     """
 
-    state = expand(state)
+    state = readable(state)
     word = " ".join(words) if words else None
     actions = correct, withdraw, rename, lists or None, source, export
     given = word, machine, since, until, as_json or None, before

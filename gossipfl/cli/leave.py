@@ -12,7 +12,7 @@ import click
 from gossipfl.cli.options.shared import state_option
 from gossipfl.cli.support.systemd import find_services, how_to_stop
 from gossipfl.cli.support.watching import usual_watch_state
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import expand, readable
 from gossipfl.common.toml import read_toml
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.protocol.security.admission import Admission
@@ -46,7 +46,7 @@ def command(state: Path, erase: bool, yes: bool) -> None:
     """
     from gossipfl.runtime.state.erasing import may_have_device
 
-    path = expand(state)
+    path = readable(state)
     if not path.is_dir() or not may_have_device(Home(path)):
         raise ConfigError(f"there is no device in {path}{_other_places()}")
     home = Home(path)

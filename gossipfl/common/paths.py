@@ -4,7 +4,7 @@ import os
 import re
 from pathlib import Path
 
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, GossipFLError, StateError
 
 
 def expand(path: Path) -> Path:
@@ -18,6 +18,18 @@ def expand(path: Path) -> Path:
         raise ConfigError(
             f"{path}: this user has no home directory; set HOME, or name another directory"
         ) from None
+
+
+def readable(path: Path, kind: type[GossipFLError] = StateError) -> Path:
+    """The expanded path. Raises `kind` for a closed folder, where `Path.exists` sees nothing."""
+    path = expand(path)
+    try:
+        os.scandir(os.path.join(path, os.curdir)).close()
+    except PermissionError as error:
+        raise kind(f"cannot read {path}: {error.strerror}; check its owner and rights") from None
+    except OSError, ValueError:  # a file, or nothing
+        pass
+    return path
 
 
 def last_name(path: str) -> str:

@@ -17,7 +17,7 @@ from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.common.arrays import decode_vector
 from gossipfl.common.files import read_bytes, write_output
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import expand, readable
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.protocol.security.admission import JOIN_FILE_MAX, open_with
 from gossipfl.runtime.state.home import Home
@@ -32,7 +32,7 @@ def runs_app(state: Path) -> bool:
 
 
 def _manifest(state: Path) -> ForeignManifest | None:
-    if not (expand(state) / "admission.join").exists():
+    if not (readable(state) / "admission.join").exists():
         return None
     home = Home(expand(state))
     found = open_agreement(open_with(home.device_key(), read_bytes(home.admission, JOIN_FILE_MAX)))

@@ -17,7 +17,7 @@ from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.common.arrays import decode_vector
 from gossipfl.common.files import read_bytes
 from gossipfl.common.machine_names import ONLY, kept_prefix, own_name
-from gossipfl.common.paths import expand
+from gossipfl.common.paths import readable
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.transforms.statistics import Scale
@@ -92,7 +92,7 @@ def find_model(
         refuse("shared", "best")
     model: UsableModel
     if file is None:
-        model, concerns = _model_of_node(expand(state), task, machine, best, shared)
+        model, concerns = _model_of_node(readable(state), task, machine, best, shared)
         if not shared:
             _refuse_if_asking(concerns)
             warn(warnings_of(concerns))

@@ -11,6 +11,7 @@ from attrs import evolve
 from gossipfl.common.addresses import is_address, parse_source_address
 from gossipfl.common.listing import escaped, join
 from gossipfl.common.options import flag_of
+from gossipfl.common.paths import readable
 from gossipfl.common.toml import read_toml
 from gossipfl.config import COMMAND_LINE, NodeConfig, load_config
 from gossipfl.errors import ConfigError, OptionError
@@ -56,7 +57,7 @@ def check_addresses(flags: dict[str, Any], path: Path | None, settings: NodeConf
 def check_data_exists(settings: NodeConfig) -> None:
     """Raises ConfigError for a missing file or folder."""
     for data in (each.data for each in settings.machines.values()):
-        if isinstance(data, Path) and not data.exists():
+        if isinstance(data, Path) and not readable(data, ConfigError).exists():
             raise ConfigError(f"--data {data}: there is no such file or folder")
 
 

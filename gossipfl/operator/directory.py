@@ -18,6 +18,7 @@ from gossipfl.cluster.archive import Archive
 from gossipfl.cluster.disputes import Dispute, find_disputes
 from gossipfl.cluster.lineage import NO_EDITION, seal_choices, sign_lineage, unseal_choices
 from gossipfl.common.files import read_bytes, read_present, write_private
+from gossipfl.common.paths import readable
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.opaque_texts import text_key_of
 from gossipfl.errors import ConfigError, StateError, Untrusted
@@ -79,7 +80,7 @@ class Operator:
 
     def __init__(self, path: Path) -> None:
         """Open an existing directory. Raises StateError if it contains no cluster."""
-        if not (path / "authority.key").exists():
+        if not (readable(path) / "authority.key").exists():
             raise StateError(
                 f"{path} contains no cluster: create one with `gossipfl node --data FILE --target "
                 "COLUMN`, or bring its key here with `gossipfl cluster restore FILE`"

@@ -6,6 +6,7 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.common.paths import readable
 from gossipfl.data.datasets.published import read_published
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.readers.endings import SUFFIXES, is_npz
@@ -23,7 +24,7 @@ def find_file(name: str | PathLike[str]) -> Path | Arrays:
     The examples themselves, if it is a published data set (see `published.py`) or a folder of NPZ
     files. Raises DataError.
     """
-    path = Path(name)
+    path = readable(Path(name), DataError)
     if name == WATCH and not path.exists():
         return _watch()
     return read_published(path) or _read_archives(path) or path
