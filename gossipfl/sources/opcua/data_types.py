@@ -147,6 +147,7 @@ def _standard_classes() -> dict[ua.NodeId, type]:
 def _type_of(field: dataclasses.Field[Any]) -> ua.VariantType:
     """asyncua annotates fields with texts such as "list[ua.Double]" or "ua.ExpandedNodeIdField"."""
     name = str(field.type).rpartition(".")[2].rstrip("]'>").removesuffix("Field")
+    name = getattr(getattr(ua, name, None), "__name__", name)  # ua.Duration is ua.Double
     return _TYPE.__members__.get(name, _TYPE.ExtensionObject)
 
 

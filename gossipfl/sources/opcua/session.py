@@ -42,8 +42,8 @@ class BoundedClient(Client):  # type: ignore[misc]
     """
 
     def __init__(self, url: str, timeout_s: float) -> None:
-        # Polls detect a dead connection. Its own watchdog would add a request each second.
-        super().__init__(url, timeout_s, watchdog_intervall=SESSION_S)
+        # Polls detect a dead connection. The watchdog also fails if the server hides its state.
+        super().__init__(url, timeout_s, watchdog_intervall=None)
         self.name = self.description = "gossipfl"
         self.application_uri = self.product_uri = "urn:gossipfl"
         self.session_timeout = SESSION_S * 1000

@@ -324,3 +324,19 @@ async def test_the_server_gets_only_reading_requests(plc, monkeypatch):
         *("Browse", "BrowseNext", "Read", "TranslateBrowsePathsToNodeIds"),
         *("CreateSubscription", "CreateMonitoredItems", "Publish", "DeleteSubscriptions"),
     }
+
+
+async def test_a_session_lasts_without_the_state_of_the_server(plc, monkeypatch):
+    asked = []
+    read = InternalSession.read
+
+    async def note(self, parameters):
+        asked.extend(each.NodeId for each in parameters.NodesToRead)
+        return await read(self, parameters)
+
+    monkeypatch.setattr(InternalSession, "read", note)
+    monkeypatch.setattr(session, "SESSION_S", 2)
+    async with connected(f"{plc.address}/Plant/Room?poll=0.2") as sink:
+        await sink.until(lambda: sink.readings)
+        await trio.sleep(1.5 * session.SESSION_S)
+    assert ua.NodeId(ua.ObjectIds.Server_ServerStatus_State) not in asked

@@ -66,3 +66,10 @@ def test_a_status_keeps_its_meaning_beside_the_bits_of_a_limit(name, is_valid):
     assert status_of(ua.DataValue(ua.Variant.from_python(1.0), status)) == (
         "" if is_valid else name
     )
+
+
+def test_a_field_of_a_derived_type_is_a_reading():
+    value = ua.AggregateFilterResult(RevisedProcessingInterval=250.0)  # a Duration
+    found = ua.DataValue(ua.Variant(value, ua.VariantType.ExtensionObject))
+    readings = readings_of(Variable("v", ua.NodeId(1)), found, Types(), 32)
+    assert readings["v.RevisedProcessingInterval"] == 250
