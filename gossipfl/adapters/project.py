@@ -3,8 +3,10 @@
 https://flower.ai/docs/framework/how-to-configure-pyproject-toml.html
 """
 
+import ast
 import importlib.util
 from collections.abc import Iterator, Mapping
+from itertools import product
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,11 +15,13 @@ from attrs import frozen
 
 from gossipfl.adapters.context import SETTINGS_MAX, NodeContext, Settings
 from gossipfl.adapters.loading import add_current_directory
-from gossipfl.adapters.server_settings import Server
+from gossipfl.adapters.server_settings import Server, parse, refuse_protection
+from gossipfl.common.files import read_start
 from gossipfl.common.toml import read_toml
 from gossipfl.errors import ConfigError
 
 CONFIG: Final = "[tool.flwr.app.config]"
+SOURCE_MAX: Final = 16 * 2**20
 
 
 @frozen
@@ -34,6 +38,7 @@ def with_project_settings(source: str, context: NodeContext) -> NodeContext:
     source: "package.module:name" of the app, which is not imported.
     """
     _refuse_other_package(source)
+    refuse_protection(_sources(source, find_project(source).server))
     settings, server = _read_server(source, context.run_config)
     return attrs.evolve(context, run_config=server.config(1, True) | settings, sent=server.config)
 
@@ -46,7 +51,7 @@ def server_differences(source: str, given: Settings) -> list[str]:
 def _read_server(source: str, given: Settings) -> tuple[Settings, Server]:
     project = find_project(source)
     settings = {**project.settings, **given}
-    return settings, Server(_source_of(project.server), settings, given)
+    return settings, Server(next(_sources(project.server), ""), settings, given)
 
 
 def _refuse_other_package(source: str) -> None:
@@ -102,15 +107,28 @@ def _places(module: str) -> list[str]:
     return [*(spec.submodule_search_locations or ()), *([spec.origin] if spec.origin else ())]
 
 
-def _source_of(app: str) -> str:
-    """The source text of a module in a package, without importing it. "" if there is none."""
-    package, _, rest = app.partition(":")[0].partition(".")
-    for place in _places(package):
-        path = Path(place, *rest.split(".")) if rest else Path(place)
-        path = path.with_suffix(".py")
-        if path.is_file():
-            return path.read_text("utf-8", errors="replace")
-    return ""
+def _sources(*apps: str) -> Iterator[str]:
+    """The texts of the apps' modules, and then of those modules of the project that they import.
+
+    Nothing is imported, because a device can lack packages that only the server needs.
+    """
+    roots = [root for app in apps for root in _directories(_package(app))]
+    waiting = [*product(roots, (app.partition(":")[0] for app in apps))]
+    # Imports are not followed into libraries.
+    own = [root for root in roots if not root.name.endswith("-packages")]
+    seen = set[Path]()
+    for root, module in waiting:
+        stem = root.joinpath(*module.split("."))
+        for path in filter(Path.is_file, {Path(f"{stem}.py"), stem / "__init__.py"} - seen):
+            seen.add(path)
+            yield (text := read_start(path, SOURCE_MAX, ConfigError).decode("utf-8-sig", "replace"))
+            for node in ast.walk(parse(text)):
+                if isinstance(node, ast.Import | ast.ImportFrom):
+                    above = getattr(node, "module", None) or ""
+                    level = getattr(node, "level", 0)
+                    names = [above, *(f"{above}.{each.name}" for each in node.names)]
+                    names = [name for name in names if _package(name.strip(".")) != "gossipfl"]
+                    waiting += product(path.parents[level - 1 : level] or own, names)
 
 
 def _table(content: Mapping[str, Any], *path: str) -> Mapping[str, Any]:

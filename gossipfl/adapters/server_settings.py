@@ -6,32 +6,52 @@ train_config, on_fit_config_fn and the like are computed from its source.
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 from gossipfl.adapters.context import Settings
 from gossipfl.adapters.source_values import SourceValues
 from gossipfl.common.listing import first_names
+from gossipfl.errors import ConfigError
 
 # Keywords whose values are sent for evaluation, and for training.
 EVALUATION: Final = ("on_evaluate_config_fn", "evaluate_config")
 TRAINING: Final = ("on_fit_config_fn", "train_config", "proximal_mu")
 # Prefixes of a strategy's keywords that need no note: nodes apply them, or never wait for clients.
 APPLIED: Final = (*EVALUATION, *TRAINING, "initial_", "min_", "evaluate_fn")
-# Flower's strategies and workflows that protect the clients' updates.
-PROTECTING: Final = re.compile(r"(DifferentialPrivacy|DPFedAvg|SecAgg)\w{0,40}")
+# Flower's strategies and workflows that protect the clients' updates, and the mods that need them.
+PROTECTING: Final = re.compile(
+    r"DifferentialPrivacy\w*(Clipping|Base)|DPFedAvg(Fixed|Adaptive)|SecAgg(Plus)?Workflow"
+    r"|(secagg|secaggplus|fixedclipping|adaptiveclipping)_mod"
+)
 # The rounds that are checked for values that cannot be computed.
 PROBED: Final = (1, 2, 10, 1000)
+
+
+def parse(source: str) -> ast.Module:
+    try:
+        return ast.parse(source)
+    except SyntaxError, ValueError, RecursionError:
+        return ast.parse("")
+
+
+def refuse_protection(sources: Iterable[str]) -> None:
+    """Raises ConfigError if an app relies on its server for the privacy of its updates."""
+    names = {_name(node) for source in sources for node in ast.walk(parse(source))}
+    if used := sorted(filter(PROTECTING.fullmatch, names)):
+        raise ConfigError(
+            f"this app uses {first_names(used, 5)}, but no ServerApp runs here, so members would "
+            "get its updates without differential privacy or secure aggregation. Remove that from "
+            "the app, and add noise in the client with LocalDpMod or Opacus. Or train a model of "
+            "gossipfl with --privacy or --secure-aggregation"
+        )
 
 
 class Server:
     """given: the part of the run config from the command line."""
 
     def __init__(self, source: str, run_config: Settings, given: Settings) -> None:
-        try:
-            self._tree = ast.parse(source)
-        except SyntaxError, ValueError, RecursionError:
-            self._tree = ast.parse("")
+        self._tree = parse(source)
         self._keywords = [x for x in ast.walk(self._tree) if isinstance(x, ast.keyword)]
         self._run_config = run_config
         self._given = given
@@ -43,12 +63,6 @@ class Server:
 
     def differences(self) -> Iterator[str]:
         """Sentences on all that the server would do, and that nodes do not."""
-        if protections := self._protections():
-            yield (
-                f"the updates are NOT protected by the server's {first_names(protections, 3)}: "
-                "members get each other's updates without its noise or masks; if you need those, "
-                "do not run this app with gossipfl"
-            )
         sent = [self._sent(number, kind) for number in PROBED for kind in (True, False)]
         if unknown := sorted({name for each in sent for name, x in each.items() if x is None}):
             yield (
@@ -57,10 +71,11 @@ class Server:
                 "--run-config"
             )
         strategies = [*self._strategies()]
-        names = map(_called_name, strategies)
+        names = (_name(each.func) or ast.unparse(each.func) for each in strategies)
         ignored = [f"the strategy {x:.60}" for x in names if x not in ("FedAvg", "FedProx")]
         own = [x for each in strategies for x in each.keywords if not _is_one(x.value)]
         ignored += [each.arg for each in own if each.arg and not each.arg.startswith(APPLIED)]
+        ignored += [each.arg for each in self._keywords if each.arg == "should_stop"]
         if ignored:
             yield (
                 "the ServerApp does not run, and all nodes train and average by gossip; these have "
@@ -90,10 +105,6 @@ class Server:
         # A given value replaces the server's, unless the server computes with it.
         return found | {name: x for name, x in self._given.items() if name not in values.used}
 
-    def _protections(self) -> list[str]:
-        calls = (node for node in ast.walk(self._tree) if isinstance(node, ast.Call))
-        return sorted({name for name in map(_called_name, calls) if PROTECTING.fullmatch(name)})
-
     def _strategies(self) -> Iterator[ast.Call]:
         for node in ast.walk(self._tree):
             match node:
@@ -101,11 +112,12 @@ class Server:
                     yield from [call] if isinstance(call, ast.Call) else []
 
 
-def _called_name(call: ast.Call) -> str:
-    match call.func:
-        case ast.Name(name) | ast.Attribute(_, name):
+def _name(node: ast.AST) -> str:
+    """The name that a node uses, or "". An import counts only if it renames."""
+    match node:
+        case ast.Name(name) | ast.Attribute(_, name) | ast.alias(name, str()):
             return name
-    return ast.unparse(call.func)
+    return ""
 
 
 def _is_one(node: ast.expr) -> bool:

@@ -187,11 +187,7 @@ def test_a_client_gets_the_servers_values_for_its_round_and_its_kind_of_message(
         ("f(strategy=fl.FedAdam(eta=0.1, initial_parameters=p))", ": the strategy FedAdam, eta"),
         ("strategy = FedAvg(fraction_fit=0.5)\ns(evaluate_fn=g)", "effect: fraction_fit"),
         ("s.start(evaluate_fn=g)", "call it in the client's evaluation"),
-        (
-            "s = fl.DifferentialPrivacyServerSideFixedClipping(FedAvg(), 1.1, 0.1, 3)",
-            "NOT protected by the server's DifferentialPrivacyServerSideFixedClipping:",
-        ),
-        ("DefaultWorkflow(fit_workflow=SecAggPlusWorkflow(3, 2))", "server's SecAggPlusWorkflow:"),
+        ("s.start(should_stop=g)", "no effect: should_stop"),
     ],
 )
 def test_all_that_only_a_running_server_would_do_is_named(source, named):
@@ -205,3 +201,37 @@ def test_a_missing_package_is_answered_with_the_app_of_the_project(tmp_path, mon
     (tmp_path / "pyproject.toml").write_text(text)
     with pytest.raises(ConfigError, match=r"names the app 'pytorchexample\.client_app:app'"):
         with_project_settings("no_such_quickstart.client_app:app", NodeContext(0, {}, {}))
+
+
+WRAPPER = "DifferentialPrivacyServerSideFixedClipping"
+SUBCLASS = f"class Own({WRAPPER}): ..."
+
+
+@pytest.mark.parametrize(
+    ("files", "named"),
+    [
+        ({"server_app": f"s = Logged(fl.{WRAPPER}(FedAvg(), 1.1, 0.1, 3))"}, WRAPPER),
+        ({"server_app": f"from flwr.server.strategy import {WRAPPER} as Noisy"}, WRAPPER),
+        ({"server_app": "DefaultWorkflow(SecAggPlusWorkflow(3, 2))"}, "SecAggPlusWorkflow"),
+        ({"server_app": "from .own import Own", "own": SUBCLASS}, WRAPPER),
+        ({"server_app": "from . import a", "a": "import moons.own", "own": SUBCLASS}, WRAPPER),
+        ({"server_app": "from moons import own", "own/__init__": SUBCLASS}, WRAPPER),
+        ({"client_app": "ClientApp(mods=[secaggplus_mod])"}, "secaggplus_mod"),
+        ({"client_app": "ClientApp(mods=[mod.secagg_mod])"}, "secagg_mod"),
+        ({"client_app": "@app.train(mods=[fixedclipping_mod])\ndef f(): ..."}, "fixedclipping_mod"),
+        ({"client_app": "ClientApp(mods=[LocalDpMod(1, 1, 1, 0.1)])"}, ""),
+        ({"client_app": "from flwr.client.mod import secagg_mod\nDifferentialPrivacyConfig()"}, ""),
+        ({"unused": SUBCLASS}, ""),
+    ],
+)
+def test_an_app_is_refused_if_its_server_would_protect_the_updates(here, files, named):
+    write(here)
+    for name, text in files.items():
+        path = here / "moons" / f"{name}.py"
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text)
+    if not named:
+        assert run_config()
+        return
+    with pytest.raises(ConfigError, match=f"uses {named}, .* LocalDpMod"):
+        run_config()
