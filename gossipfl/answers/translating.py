@@ -5,17 +5,22 @@ scales. So it cannot be exchanged, unlike the result of carrying.py, but no prot
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 import numpy as np
 from attrs import evolve
 
+from gossipfl.answers.local.columns import as_read
 from gossipfl.answers.trained import TrainedModel, needed_start
 from gossipfl.cluster import carrying
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.opaque_texts import known_form
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
+from gossipfl.data.transforms.constants import is_constant
 from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
 from gossipfl.errors import ConfigError
 
@@ -40,6 +45,32 @@ def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
     layers[-1] = carrying.last_layer(old, manifest, last)
     scale = _translate_scale(model, manifest, places)
     return TrainedModel(manifest, np.concatenate(layers), scale, temperature=model.temperature)
+
+
+def without_positions(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedModel:
+    """Without the positions that hardly moved in its rows, unless `kept` names them.
+
+    Their scales and pieces would show all members where the device is. Raises ConfigError.
+    """
+    schema = model.manifest.schema
+    if model.scale is None or schema.windowing.rows > 1:
+        return model
+    inverses = model.scale.inverse_deviation.astype(np.float64)
+    deviations = np.where(inverses == 1, 0.0, 1 / inverses)  # a constant input keeps its unit
+    rules = schema.named_rules
+    for (name, rule), (place, *_) in zip([*rules.items()], schema.places, strict=False):
+        is_secret = rule.kind == "number" and is_coordinate(name) and not find_name(name, kept)
+        if is_secret and is_constant(model.scale.mean[place] + rule.offset, deviations[place]):
+            del rules[name]
+    if len(rules) == len(schema.row_columns):
+        return model
+    narrow = None
+    with suppress(ConfigError):  # no input is left, or another setting needs the column
+        fewer = evolve(as_read(schema), columns=rules, recipe=schema.recipe and rules.values())
+        narrow = translate(model, evolve(model.manifest, schema=fewer))
+    if narrow is None:
+        raise ConfigError("the model shows a position that hardly moves: train it --without that")
+    return narrow
 
 
 def _can_translate(old: Manifest, schema: Schema) -> bool:

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.common.options import SHARE, Within, options_of, part
 from gossipfl.common.toml import setting
@@ -18,6 +18,7 @@ from gossipfl.tasks.spec import ModelSpec
 if TYPE_CHECKING:  # `--help` loads this file
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.data.preprocessing.arrays import Arrays
+    from gossipfl.data.schema_inference.choices import Choices
     from gossipfl.data.signals.choice import Wanted
     from gossipfl.offline_training.run import Course
     from gossipfl.tasks.manifests import Show
@@ -59,6 +60,12 @@ class TrainSpec(ModelSpec):
     def wanted_extractor(self) -> "Wanted":
         """An ensemble needs the default's hidden layer."""
         return (self.front_end or "none") if (self.models or 1) > 1 else super().wanted_extractor
+
+    def choices(self) -> "Choices":
+        """A position stays only in models from which `without_positions` can remove it."""
+        is_plain = not (self.model or self.standardise or self.task or self.horizon)
+        is_plain &= (self.window, self.basis, self.quantise) == (1, "identity", "none")
+        return evolve(super().choices(), keeps_positions=is_plain)
 
     def begin(
         self, data: "Path | Arrays", show: "Show | None" = None

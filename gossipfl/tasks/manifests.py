@@ -8,6 +8,7 @@ import attrs
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel, UsableModel
+from gossipfl.answers.translating import without_positions
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.common.listing import first_names
@@ -170,6 +171,8 @@ def continued_manifest(
     if not isinstance(start, TrainedModel):
         refuse("start", "int8 start")
     start = first_of(start)  # the others would cost a cluster many times the bytes
+    if cluster.start is not None:  # all members get it
+        start = without_positions(start)
     old = start.manifest
     is_private = bool(cluster.privacy)
     training = TrainingSettings() if is_private else old.training  # noised steps have their own

@@ -20,6 +20,7 @@ from gossipfl.config import NodeConfig, build_config
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.data.transforms.statistics import MomentSet
 from gossipfl.errors import ConfigError, DataError, RemoteProtocolError
+from gossipfl.operator.definitions.first_file import make_manifests
 from gossipfl.operator.definitions.proposing import propose
 from gossipfl.operator.definitions.task_list import Task, extended, tasks_of
 from gossipfl.operator.directory import Operator
@@ -28,8 +29,7 @@ from gossipfl.operator.places import known_clusters
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import take_admission
-from gossipfl.tasks.draft_options import UNEQUAL, read_specs
-from gossipfl.tasks.manifests import make_manifest
+from gossipfl.tasks.draft_options import UNEQUAL
 from gossipfl.tasks.registry import task_of
 
 DUST = ColumnOutline(name="dust", bounds=(1, 5), known_s=1e6)
@@ -64,8 +64,8 @@ def task() -> Task:
 def test_the_first_model_is_the_one_that_like_makes(asked):
     open_alone(config(**asked))
     made = Operator(known_clusters()[0]).manifest
-    specs = read_specs(config(**asked).task_options)
-    like = make_manifest(made.cluster, *specs, like=Path("rows.csv"))
+    options = config(**asked).task_options
+    (like,) = make_manifests(made.cluster, [options], Path("rows.csv"), lambda _: None)
     schema = Hiding(Operator(known_clusters()[0]).text_key).schema(like.schema)
     assert made == evolve(like, schema=schema, show_predictions=True)
 

@@ -1,17 +1,20 @@
 """Adds a device's own columns, texts and classes to the schema of its cluster, after the others."""
 
+import math
 from collections.abc import Collection
 
 import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import CLASSES_MAX, Schema
+from gossipfl.data.transforms.constants import JITTER
 
 
 def as_read(schema: Schema) -> Schema:
@@ -57,6 +60,23 @@ def with_optional(schema: Schema, own: Schema, lacking: Collection[str]) -> Sche
         return schema
     optional = [name for name in schema.row_columns if name in (*schema.optional, *lacking)]
     return evolve(schema, recipe=_with_fills(schema, schema.named_rules, own), optional=optional)
+
+
+def with_own_positions(schema: Schema, own: Schema, columns: Collection[str]) -> Schema:
+    """The cluster's fill of a position is far from a device that hardly moves. So it gets its own.
+
+    That makes the schema a local one, whose scales resolve the device's small movements.
+    """
+    rules = schema.named_rules
+    positions = [name for name in own.row_columns if name in columns and is_coordinate(name)]
+    for name, own_name in match_columns([*rules], positions).found.items():
+        rule, found = rules[name], own.named_rules[own_name]
+        usual = found.fill + found.offset
+        if not (rule.is_fill_given or math.isclose(usual, rule.fill + rule.offset, rel_tol=JITTER)):
+            rules[name] = evolve(rule, fill=usual - rule.offset)
+    if rules == schema.named_rules:
+        return schema
+    return evolve(schema, recipe=_with_fills(schema, rules, own))
 
 
 def _grown(rule: ColumnRule, own: ColumnRule) -> ColumnRule:

@@ -28,6 +28,7 @@ Kind = Literal[
 TOTAL: Final = "only rises, as totals do (--increase uses what is added per row)"
 TIME_OF_DAY: Final = "taken for the time of day (--use-column makes it a duration)"
 PERSONAL: Final = "seems to name people or things (--use-column puts its texts into the model)"
+FIXED_POSITION: Final = "a position that hardly moves, which only own models of tables use"
 QUARTER_S: Final = 900.0
 # What `mosquitto_sub -F %J` and Node-RED write beside a message. The length of its payload would
 # tell whether it has `true` or `false`.
@@ -169,8 +170,8 @@ def _kind(column: Column, *, is_time: bool, is_stray: bool) -> tuple[Kind, str]:
     kind: Kind = "category" if column.kind == "words" else "number"
     if is_stray:
         return kind, f"missing in {1 - present / count:.0%} of the rows"
-    if is_coordinate(column.name) and only_jitters(column.numbers()):
-        return kind, "a fixed position"
+    if is_fixed_position(column):
+        return kind, FIXED_POSITION
     if kind == "number":
         return kind, ""
     words = used_words(column)
@@ -179,6 +180,12 @@ def _kind(column: Column, *, is_time: bool, is_stray: bool) -> tuple[Kind, str]:
     if len(words) > CATEGORIES_MAX or len(words) > max(2, present / 2):
         return "text", f"{len(words):,} different texts"
     return "category", PERSONAL if is_personal(column) else ""
+
+
+def is_fixed_position(column: Column) -> bool:
+    """Whether it moves so little that even its rounded mean would show where the device is."""
+    numbers = column.numbers() if is_coordinate(column.name) else np.empty(0)
+    return only_jitters(numbers) and bool(np.nanmin(numbers) < np.nanmax(numbers))
 
 
 def names_row_number(name: str) -> bool:

@@ -35,6 +35,7 @@ class Choices:
     windowing: the user's, before a task has adapted it to the rows of a log.
     plugin: name of an installed task, or "".
     more_classes: those of other devices, which the file lacks.
+    keeps_positions: whether those that hardly move are inputs. Not for the model of a cluster.
     """
 
     columns: tuple[str, ...] = ()
@@ -56,6 +57,7 @@ class Choices:
     windowing: Windowing = attrs.field(factory=Windowing)
     plugin: str = ""
     more_classes: tuple[str, ...] = ()
+    keeps_positions: bool = False
 
     @property
     def all_kinds(self) -> dict[str, ColumnKind]:

@@ -13,7 +13,12 @@ from gossipfl.data.preprocessing.labels import labels_of, one_spelling
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.table import Column
-from gossipfl.data.transforms.constants import only_jitters, round_constant
+from gossipfl.data.transforms.constants import (
+    coarse_scale,
+    is_constant,
+    round_constant,
+    sound_moments,
+)
 
 # An input that marks missing readings is added only if they are more frequent. A mark that is
 # hardly ever 1 has too much weight in the few cases.
@@ -61,27 +66,34 @@ def with_fill(rule: ColumnRule, finding: Finding, choices: Choices) -> ColumnRul
     return attrs.evolve(rule, fill=_median(finding.column, rule.unit))
 
 
-def without_constant(rule: ColumnRule, finding: Finding) -> ColumnRule:
-    """The rule as all members may get it. The median of a constant column is its reading."""
-    if rule.kind != "number" or not (rule.fill or rule.offset):
+def without_readings(rule: ColumnRule, finding: Finding) -> ColumnRule:
+    """The rule as all members may get it. A median is a reading, such as the position of a home.
+
+    The mean takes its place, and is rounded like the one that each node publishes anyway.
+    """
+    column = finding.column
+    if rule.kind != "number" or not (rule.fill or rule.offset) or column.missing.all():
         return rule
-    values = finding.column.values.astype(np.float64)
-    if is_coordinate(finding.name):  # float32 keeps a position to half a metre without an offset
-        rule = attrs.evolve(rule, fill=rule.fill + rule.offset, offset=0.0)
-        values = finding.column.numbers()
-    if not only_jitters(values):
-        return rule
-    offset = float(round_constant(np.array(rule.offset)))
-    fill = rule.fill + rule.offset
-    if not rule.is_fill_given:
-        fill = float(round_constant(np.array(fill)))
+    factor, shift = _conversion(column, rule.unit)
+    mean, deviation = sound_moments(column.numbers() * factor + shift)
+    # float32 keeps a position to half a metre without an offset.
+    has_offset = rule.offset and not is_coordinate(finding.name)
+    if is_constant(mean - rule.offset if has_offset else mean, deviation):
+        usual = float(round_constant(mean))
+    else:
+        usual, _ = coarse_scale(mean, deviation)
+    offset = float(round(usual)) if has_offset else 0.0
+    fill = rule.fill + rule.offset if rule.is_fill_given else usual
     return attrs.evolve(rule, fill=fill - offset, offset=offset)
+
+
+def _conversion(column: Column, unit: str) -> tuple[float, float]:
+    return conversion(column.measured_in, unit or unit_of_name(column.name)) or (1.0, 0.0)
 
 
 def _median(column: Column, unit: str) -> float:
     """The median as an input, which is in the cluster's unit."""
-    wanted = unit or unit_of_name(column.name)
-    factor, shift = conversion(column.measured_in, wanted) or (1.0, 0.0)
+    factor, shift = _conversion(column, unit)
     ordered = np.sort(column.values)  # much faster than `nanmedian`; NaN comes last
     count = int(ordered.searchsorted(ordered.dtype.type(np.nan)))
     median = ordered[(count - 1) // 2 : count // 2 + 1].mean() if count else np.nan

@@ -11,7 +11,7 @@ from gossipfl.data.cells.units import measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.left_out import as_chosen
 from gossipfl.data.cleaning.personal import is_personal
-from gossipfl.data.cleaning.survey import TOTAL, Finding
+from gossipfl.data.cleaning.survey import FIXED_POSITION, TOTAL, Finding
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
@@ -100,6 +100,7 @@ def choose_inputs(
 ) -> list[Finding]:
     wanted = {spelling(name, table, "name one of them in --use-column") for name in choices.columns}
     wanted |= set(past)
+    wanted |= {f.name for f in findings if choices.keeps_positions and f.reason == FIXED_POSITION}
     without = {spelling(name, table, "name one of them in --without") for name in choices.without}
     targets = {f.name for f in findings if f.reason == "to be predicted"} - set(past)
 
@@ -110,7 +111,7 @@ def choose_inputs(
     left = [f for f in findings if f.name and f.name not in without | targets]
     chosen = [finding for finding in left if suits(finding)]
     if not chosen:  # better than no input
-        chosen = [finding for finding in left if finding.reason == TOTAL]
+        chosen = [finding for finding in left if finding.reason in (TOTAL, FIXED_POSITION)]
     if not chosen and len(table) < FORECAST_ROWS:  # a constant sensor can change later
         chosen = [f for f in left if f.kind == "constant" and not is_personal(f.column)]
     return chosen

@@ -15,7 +15,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.channels import TIME, counting, describe_channels
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.pace import describe_rate
-from gossipfl.data.cleaning.survey import Finding, survey
+from gossipfl.data.cleaning.survey import FIXED_POSITION, Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
@@ -34,7 +34,7 @@ from gossipfl.data.resampling.inference import infer_kinds
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
-from gossipfl.data.schema_inference.column_rules import rule_for, with_fill, without_constant
+from gossipfl.data.schema_inference.column_rules import rule_for, with_fill, without_readings
 from gossipfl.data.schema_inference.columns import (
     choose_inputs,
     find_classes,
@@ -115,7 +115,7 @@ class Proposer:
 
     # Whether the model learns one device's readings over time, so that all rows are resampled.
     is_series: ClassVar[bool] = False
-    # Whether the schema stays on its device, so that it may hold constant readings.
+    # Whether the schema stays on its device, so that it may hold readings.
     stays_local: ClassVar[bool] = False
 
     def __init__(
@@ -252,8 +252,9 @@ class Proposer:
         if any(rule != ColumnRule() for rule in rules.values()) or choices.clock:
             # Other devices may have missing readings even if this file has none.
             rules = {each.name: with_fill(rules[each.name], each, choices) for each in chosen}
-        if not self.stays_local:
-            rules = {each.name: without_constant(rules[each.name], each) for each in chosen}
+        for each in () if self.stays_local else chosen:
+            if not (choices.keeps_positions and each.reason == FIXED_POSITION):
+                rules[each.name] = without_readings(rules[each.name], each)
         recipe = [*rules.values(), *(ColumnRule(kind="clock", unit=p) for p in choices.clock)]
         if all(rule == ColumnRule() for rule in recipe):
             recipe = []  # plain numbers need none, and a recipe would change how gaps are filled
@@ -350,7 +351,8 @@ class Proposer:
         whole, choices, warning = with_empty_labels(whole, targets, self.choices)
         others = (x.name for x in table.columns if x.kind != "times" and not self.is_channel(x))
         unused = (*signal.groups, *filter(None, [signal.clock]), *others)
-        self.choices = attrs.evolve(choices, without=(*choices.without, *unused))
+        without = (*choices.without, *unused)
+        self.choices = attrs.evolve(choices, without=without, keeps_positions=False)
         findings = tuple(map(_without_counting, survey(whole.table, targets)))
         schema = Proposer.schema(self, whole, findings, None)
         schema = attrs.evolve(schema, rate_hz=signal.rate_hz, groups=signal.groups, step_s=0.0)

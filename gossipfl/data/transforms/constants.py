@@ -5,12 +5,14 @@ Leaving it out would not work: without a mean, the cluster could not standardise
 constant on each device, such as a machine's rated power.
 """
 
+import math
 from typing import Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.transforms.coarse import ABSOLUTE_FLOOR, FLOAT32_MAX
+from gossipfl.data.transforms.outliers import faulty_readings
 
 # Significant bits of a rounded constant. Steps are 0.4 to 0.8 % of it: 28 km at the latitude 48.
 KEPT_BITS: Final = 8
@@ -29,9 +31,24 @@ def rounding_step(readings: Float64Array) -> Float64Array:
 
 
 def only_jitters(readings: Float64Array) -> bool:
-    """Whether there are readings, and they count as constant. NaN is a missing one."""
+    """Whether there are readings, and they count as constant. See `sound_moments`."""
+    return not np.isnan(readings).all() and bool(is_constant(*sound_moments(readings)))
+
+
+def sound_moments(readings: Float64Array) -> Float64Array:
+    """The mean and the deviation, without NaN and without faults, which statistics leave out."""
     known = readings[~np.isnan(readings)]
-    return bool(known.size and is_constant(np.array(known.mean()), np.array(known.std())))
+    faults = faulty_readings((known - known[0]).astype(np.float32)[:, None])
+    sound = known[~faults[0]] if faults else known
+    return np.array([sound.mean(), sound.std()])
+
+
+def coarse_scale(mean: float, deviation: float) -> tuple[float, float]:
+    """Rounded like published statistics: the mean in steps of 12.5 to 25 % of the deviation."""
+    step = math.ldexp(1.0, math.frexp(deviation)[1] - 3)
+    if mean != round_constant(np.array(mean)):  # a constant keeps its own rounding
+        mean = round(mean / step) * step
+    return mean, round(2 * deviation / step) * step / 2
 
 
 def public_scale(mean: float, deviation: float, *, is_coordinate: bool) -> tuple[float, float]:

@@ -8,7 +8,7 @@ from typing import Final
 import trio
 from attrs import frozen
 
-from gossipfl.answers.local.columns import as_read, extend
+from gossipfl.answers.local.columns import as_read, extend, with_own_positions
 from gossipfl.answers.local.definition import is_table, local_manifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.recipe import CLASS_ROWS_MIN
@@ -163,6 +163,8 @@ class LocalDefiner:
         if any(count >= CLASS_ROWS_MIN for count in lacks) or context.concerns.unused:
             grows = context.definitions is not None and context.definitions.grows
             self._due_s = min(self._due_s, now_s + PATIENCE_S * grows)
+        if context.concerns.positions:  # the cluster never gets them
+            self._due_s = min(self._due_s, now_s)
         looks_at_once = self._answering.is_separate or self._stands_alone or self._takes_any_column
         if not (looks_at_once or now_s >= self._due_s):
             return "nothing to add"
@@ -198,6 +200,8 @@ class LocalDefiner:
         if self._former is not None and self._former.target == base.target:
             kept = self._former.optional if limits.columns != () else ()
             schema = extend(base, self._former, kept, limits.fixed)
+            is_local = self._answering.is_separate or self._context.concerns.positions
+            schema = with_own_positions(schema, self._former, base.row_columns if is_local else ())
         schema = propose_beside(schema, self._data.read_tables(), limits)
         self._former = schema
         if schema == as_read(base) and not self._answering.is_separate:
@@ -223,7 +227,8 @@ class LocalDefiner:
         if self._answering.is_separate or self._takes_any_column:
             return None
         former = self._former.optional if self._former else ()
-        return sorted({*self._context.concerns.unused, *former})
+        concerns = self._context.concerns
+        return sorted({*concerns.unused, *concerns.positions, *former})
 
     def _barred_columns(self) -> list[str]:
         """The classes of other tasks, which a cluster that grows does not add either."""

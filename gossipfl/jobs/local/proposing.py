@@ -7,11 +7,11 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.answers.local.columns import extend, with_optional
+from gossipfl.answers.local.columns import extend, with_optional, with_own_positions
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.survey import Finding
+from gossipfl.data.cleaning.survey import FIXED_POSITION, Finding
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
 from gossipfl.data.preprocessing.switches import with_texts
@@ -82,6 +82,8 @@ def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> 
             continue
         added = [name for name in found.schema.row_columns if _may_add(name, found, limits)]
         schema = extend(schema, _without_rare(found, base), added, limits.fixed)
+        positions = [each.name for each in found.findings if each.reason == FIXED_POSITION]
+        schema = with_own_positions(schema, found.schema, positions)
         schema = _for_incomplete_lessons(schema, found.schema, own)
     return schema
 
@@ -111,7 +113,7 @@ def choices_of(schema: Schema) -> Choices:
 
 def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
     table = own.table
-    choices = _for_table(choices, table)
+    choices = evolve(_for_table(choices, table), keeps_positions=True)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
     elif own.has_values:

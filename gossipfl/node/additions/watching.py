@@ -12,6 +12,7 @@ from attrs import evolve
 from gossipfl.cluster.additions import Additions
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.cells.machines import match_columns
+from gossipfl.data.cleaning.survey import is_fixed_position
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.schema_inference.outline import Outline, coarse_range
 from gossipfl.fleet.columns import describe_passing, describe_texts
@@ -63,6 +64,7 @@ class RowWatch:
         self._started_s = trio.current_time()
         self._needs_evidence = False
         self._texts_asked_s = math.inf
+        self._positions: set[str] = set()
         self._passing: dict[str, list[str]] = {}
         self._questions: dict[str, list[Question]] = {}
 
@@ -97,7 +99,9 @@ class RowWatch:
         signs = self._signs()
         evidence = self._evidence_signs()
         additions = await self._find()
-        self._context.concerns.note_unused([each.name for each in additions.columns])
+        self._context.concerns.note_unused(
+            [each.name for each in additions.columns], sorted(self._positions)
+        )
         self._seen = signs
         self._evidence = evidence
         self._due_s = trio.current_time() + self._read_pause_s
@@ -225,6 +229,8 @@ class RowWatch:
             finder.add_labels(target, counts, given)
         if lessons := self._columns.read_lessons(name):
             finder.add_machine(*lessons, given)
+        for rows in filter(None, (table, lessons and lessons[0])):
+            self._positions.update(x.name for x in rows.columns if is_fixed_position(x))
         if outline is None or table is None:
             return [], {}
         return [], finder.add_machine(table, outline, given)

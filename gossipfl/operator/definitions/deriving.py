@@ -1,6 +1,7 @@
 """Derives the manifest of a task: for a first node, `create`, `define` and growth."""
 
 from collections.abc import Collection, Sequence, Set
+from itertools import starmap
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -14,6 +15,7 @@ from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.constants import coarse_scale, public_scale
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.operator.definitions.merge import (
@@ -90,9 +92,19 @@ def derive_from_file(
     if is_listed and (others := unnamed(options, schema.row_columns)):
         spec = evolve(spec, without=(*spec.without, *others))
         schema = schema_like(like, spec, cluster, more_classes=classes)
+    schema = _with_coarse_scales(schema)
     if former is not None:
         schema = _with_known_forms(schema, former.manifest.schema)
     return derive(name, Needs(schema), options, former, like)
+
+
+def _with_coarse_scales(schema: Schema) -> Schema:
+    """All members get them. With exact ones, the knots would be readings too."""
+    targets = schema.target_scale
+    if schema.has_measured_target and not schema.offsets:  # they are rounded as inputs
+        targets = tuple(public_scale(*each, is_coordinate=False) for each in targets)
+    inputs = starmap(coarse_scale, schema.input_scale)
+    return evolve(schema, input_scale=inputs, target_scale=starmap(coarse_scale, targets))
 
 
 def _with_known_forms(schema: Schema, present: Schema) -> Schema:

@@ -4,14 +4,19 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+import gossipfl
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Moments, MomentSet, apply, moments_of
+from gossipfl.exports.model_files import read_model_file
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.publishing import choose_published
 from gossipfl.operator.definitions.first_file import make_manifests
 from gossipfl.operator.first_node.hidden_scales import with_noised_scales
+from gossipfl.operator.releases.fitting import fitted
+from gossipfl.tasks.manifests import continued_manifest
+from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from tests.learning.rehearsal.rows import log_of, rehearsal_of, summaries_of
 
 LATITUDE = 48.137154
@@ -139,3 +144,54 @@ def test_noise_alone_does_not_hide_a_position():
     schema = evolve(AIR, input_scale=((0, 1), (0, 1)))
     scales = {"humidity": (60.3, 17.0), "latitude": (LATITUDE, 0.02), "dust": (20.0, 8.0)}
     assert with_noised_scales(schema, scales).input_scale == ((60.3, 17.0), (48.25, 0.25))
+
+
+def bicycle(folder, rng, home: float, rides: float):
+    """It stands at home, except for this share of the rows. Some rows have no position."""
+    lines = ["humidity,place,latitude,dust"]
+    for row, humidity in enumerate(rng.uniform(30, 90, 800)):
+        away = rng.uniform(-0.05, 0.12) if row % 400 < 400 * rides else rng.normal(0, 3e-5)
+        cells = "," if row % 50 == 9 else f"{home * (1 + away / 48):.6f},{LATITUDE + away:.6f}"
+        lines.append(f"{humidity:.1f},{cells},{0.3 * humidity:.1f}")
+    path = folder / "bicycle.csv"
+    path.write_text("\n".join(lines))
+    return path
+
+
+@pytest.mark.parametrize("home", [LATITUDE, 5_334_123])
+def test_no_number_of_a_definition_is_the_place_where_a_device_usually_is(tmp_path, rng, home):
+    options = {"target": ("dust",), "standardise": "example"}
+    path = bicycle(tmp_path, rng, home, 1 / 3)
+    (manifest,) = make_manifests("air", [options], path, lambda _: None)
+    rule = manifest.schema.named_rules["place"]
+    for number in rule.offset, rule.fill + rule.offset:
+        assert abs(number / home - 1) > 0.1 * KILOMETRE / 48
+    for mean, deviation in (*manifest.schema.input_scale, *manifest.schema.target_scale):
+        step = 2 ** np.floor(np.log2(deviation / 16))
+        assert mean % step == deviation % step == 0
+
+
+def test_a_rare_ride_does_not_make_a_position_public(tmp_path, rng):
+    path = bicycle(tmp_path, rng, LATITUDE, 1 / 400)
+    (manifest,) = make_manifests("air", [{"anomalies": True}], path, lambda _: None)
+    assert "latitude" not in (*manifest.schema.columns, *manifest.schema.target)
+
+
+def test_a_column_that_only_jitters_is_rounded_as_a_target_too(tmp_path, rng):
+    path = fixed_home(tmp_path, rng)
+    path.write_text(path.read_text().replace("gps_lat", "place").replace(",48.", ",11."))
+    (manifest,) = make_manifests("air", [{"anomalies": True}], path, lambda _: None)
+    scales = dict(zip(manifest.schema.target, manifest.schema.target_scale, strict=True))
+    assert scales["place"][0] == 11.125
+
+
+def test_train_uses_a_position_that_a_cluster_does_not_get_from_its_model(tmp_path, rng):
+    path = fixed_home(tmp_path, rng)
+    gossipfl.train(path, target="dust", epochs=5).save(tmp_path / "home.model")
+    model = read_model_file(tmp_path / "home.model")
+    assert model.manifest.schema.row_columns == ("humidity", "gps_lat", "northing")
+    cluster = ClusterSpec(start=str(tmp_path / "home.model"))
+    started = continued_manifest("air", model, ModelSpec(), cluster, set())
+    assert started.schema.row_columns == ("humidity",)
+    (like,) = make_manifests("air", [{"target": ("dust",)}], path, lambda _: None)
+    assert len(fitted(model, like)) == like.model().parameters
