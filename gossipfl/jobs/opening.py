@@ -92,7 +92,9 @@ def open_job(
         elif folder is None:  # further jobs make no reports
             _keep_rows_apart(config, records.book, agreement.privacy)
         if reason := settle_doubt(home, records.book, agreement.privacy.budget):
-            warning = f"{reason}, so its present rows have no privacy budget. {ADVICE}"
+            warning = f"{reason}, so its present rows have no privacy budget"
+            if not records.book.account.by_course():  # see `note_start`
+                warning += f". {ADVICE}"
             observer.emit("data.warning", warning=warning)
     elif home.database.exists():  # at the first start, a private definition can still arrive
         forget_succession(home)

@@ -3,6 +3,7 @@
 Clusters are steady where tests count rounds, and state their times in rounds.
 """
 
+import shutil
 from functools import partial
 
 import attrs
@@ -12,11 +13,12 @@ import trio
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.privacy.accountant import epsilon_of, mu_of
-from gossipfl.cluster.privacy.ledger import decode_account
+from gossipfl.cluster.privacy.earlier_rows import spend_earlier
+from gossipfl.cluster.privacy.ledger import OF_BACKUP, decode_account
 from gossipfl.cluster.privacy.terms import MIXING_ROUNDS, ROUNDS_A_STEP, STEPS, Privacy
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
-from tests.simulation.cluster import SteadyCluster
+from tests.simulation.cluster import SteadyCluster, open_records
 from tests.simulation.readings import clouds
 from tests.simulation.test_private import PRIVATE, frames, others
 
@@ -162,3 +164,21 @@ async def test_nodes_pause_when_many_partners_are_revoked(autojump_clock, tmp_pa
         before = [device.status()["privacy"]["steps"] for device in left]
         await trio.sleep(10)
         assert [device.status()["privacy"]["steps"] for device in left] == before
+
+
+async def test_a_restored_node_does_not_repeat_the_noise_of_a_course(autojump_clock, tmp_path, rng):
+    cluster = SteadyCluster(tmp_path, [clouds(rng, 60) for _ in range(NODES)], manifest=SHARED)
+    restored = cluster.devices[1]
+    async with cluster.open():
+        await cluster.start()
+        backup = shutil.copytree(restored.directory, tmp_path / "backup" / "0")
+        await cluster.devices[0].running.take_release(cluster.course(1, steps=SHORT))
+        await trio.sleep(15)
+        assert min(steps(cluster)) > 0
+        await cluster.stop(restored)
+        restored.directory = backup  # these devices skip `settle_doubt`, which writes this line:
+        spend_earlier(open_records(restored).book, SHARED.privacy.budget, 0, OF_BACKUP)
+        await cluster.start(restored)
+        await trio.sleep(15)
+        assert restored.status()["course"]["state"] == "refused"
+        assert steps(cluster)[1] == 0

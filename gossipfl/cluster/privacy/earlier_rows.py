@@ -1,4 +1,4 @@
-"""Rows that can have spent their budget on a former device, or in a ledger that is lost.
+"""Rows that can have spent their budget on a former device, or in a lost or restored ledger.
 
 One line of the ledger takes all their budget. Its course has the time of that start. Each task
 notes the date of the newest among its first rows, so that later rows do not pay for the line.
@@ -25,9 +25,9 @@ from gossipfl.common.time_units import DAY_S
 ADVICE: Final = "If no device has learnt them, start once with --unused-rows"
 
 
-def spend_earlier(book: Book, budget: float, now_s: float) -> None:
+def spend_earlier(book: Book, budget: float, now_s: float, kind: str = EARLIER) -> None:
     """Raises StateError."""
-    book.enter(f"{EARLIER}{len(book.account.entries)}-{int(now_s)}", budget)
+    book.enter(f"{kind}{len(book.account.entries)}-{int(now_s)}", budget)
 
 
 def start_of(account: Account) -> float:

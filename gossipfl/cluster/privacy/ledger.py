@@ -34,6 +34,8 @@ SUMS: Final = "sums-"
 BLANK: Final = "blank-"
 # Begins the course of a line that stands for unknown steps; see earlier_rows.py.
 EARLIER: Final = "earlier-"
+# The same after a restored backup, when this very device can have made these steps.
+OF_BACKUP: Final = f"{EARLIER}backup-"
 HEADING: Final = "gossipfl privacy ledger 1"
 # Begins the reader of a task that is from a definition.
 DEFINED: Final = "+"

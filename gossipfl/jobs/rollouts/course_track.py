@@ -8,6 +8,7 @@ import numpy as np
 from gossipfl.cluster.privacy.course import Course
 from gossipfl.cluster.privacy.earlier_rows import note_first_rows
 from gossipfl.cluster.privacy.learner import PrivateLearner
+from gossipfl.cluster.privacy.ledger import OF_BACKUP
 from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
 from gossipfl.cluster.releases.courses import CourseBounds, came_with_definition
 from gossipfl.data.dataset import Dataset
@@ -151,6 +152,11 @@ class CourseTrack(Track[Course]):
         )
         traces = Traces.of(rows, keys, inputs.find_repeated(rows))
         budget.use(traces, partial(inputs.find_twins, rows, reader))
+        is_restored = any(x.course.startswith(OF_BACKUP) for x in records.book.account.entries)
+        has_only_spent_rows = rows is not None and budget.last_step_of(1) == budget.steps
+        # The shared noise of a repeated step would reveal what it has hidden the first time.
+        if is_restored and has_only_spent_rows and not budget.is_spent:
+            raise DataError("this training run can be older than the restore, so it is left out")
         count = used.rows_of(f"{name} count")  # a stored course can lack it
         learner.begin_course(budget, noise, rows, 0 if count is None else int(count[0]))
 

@@ -1,6 +1,8 @@
 """The ledger of private steps on disk: cut off at every write, missing and damaged."""
 
 import os
+import shutil
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -9,14 +11,22 @@ import pytest
 from gossipfl.cluster.privacy.ledger import ALWAYS, Budget
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
+from gossipfl.common.systems import system
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.privacy_ledger import open_ledger, open_used_rows
+from gossipfl.runtime.state.privacy_ledger import (
+    RESTORED,
+    STAMPS,
+    note_start,
+    open_ledger,
+    open_used_rows,
+    settle_doubt,
+)
 
 TERMS = Privacy(epsilon=8, alone=True)
 COURSE = "0a" * 16
 # Before and after each call, more than a step makes.
-CUTS = 20
+CUTS = 40
 
 
 def undated(keys) -> Traces:
@@ -146,3 +156,68 @@ def test_a_damaged_list_of_used_rows_stops_the_node(home):
         home.used_rows.write_bytes(damaged)
         with pytest.raises(StateError, match=r"privacy\.rows is damaged"):
             open_used_rows(home)
+
+
+def doubt_at_start(home: Home, *, has_unused_rows: bool = False) -> str | None:
+    note_start(home, has_unused_rows=has_unused_rows)
+    return settle_doubt(home, open_ledger(home), TERMS.budget)
+
+
+def restore_elsewhere(backup: Path, state: Path) -> Path:
+    return backup
+
+
+def restore_over_it(backup: Path, state: Path) -> Path:
+    return shutil.copytree(backup, state, dirs_exist_ok=True)
+
+
+def restore_changed_files(backup: Path, state: Path) -> Path:
+    """As rsync does."""
+    for path in backup.iterdir():
+        if path.read_bytes() != (state / path.name).read_bytes():
+            shutil.copy2(path, state)
+    return state
+
+
+@pytest.mark.parametrize("restore", [restore_elsewhere, restore_over_it, restore_changed_files])
+def test_a_restored_backup_is_in_doubt_once(home, tmp_path, restore):
+    budget = open_budget(home)
+    backup = shutil.copytree(home.path, tmp_path / "backup")
+    wait_for_a_later_change_time(tmp_path)
+    budget.take()
+    restored = Home(restore(backup, home.path))
+    assert doubt_at_start(restored) == RESTORED
+    assert open_budget(restored).is_spent
+    assert doubt_at_start(restored) is None
+
+
+def wait_for_a_later_change_time(folder: Path) -> None:
+    """The clock of a file system can be coarse."""
+    probe = folder / "probe"
+    probe.touch()
+    first = system.changed_ns(probe)
+    while system.changed_ns(probe) == first:
+        probe.touch()
+
+
+def test_a_copy_is_trusted_at_its_owners_word(home, tmp_path):
+    open_budget(home).take()
+    copy = Home(shutil.copytree(home.path, tmp_path / "copy"))
+    assert doubt_at_start(copy, has_unused_rows=True) is None
+    assert doubt_at_start(copy) is None
+
+
+def test_a_state_of_an_earlier_release_is_no_restored_one(home, tmp_path):
+    open_budget(home).take()
+    copy = shutil.copytree(home.path, tmp_path / "copy", ignore=shutil.ignore_patterns(*STAMPS))
+    assert doubt_at_start(Home(copy)) is None
+
+
+def test_neither_a_power_cut_nor_a_new_name_looks_like_a_restore(tmp_path):
+    for calls in range(2 * CUTS):
+        home = Home(tmp_path / str(calls))
+        with pytest.MonkeyPatch.context() as monkeypatch, suppress(PowerCut):
+            cut_after(monkeypatch, calls)
+            open_budget(home).take()
+        assert doubt_at_start(home) is None
+    assert doubt_at_start(Home(home.path.rename(tmp_path / "renamed"))) is None
