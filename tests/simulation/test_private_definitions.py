@@ -8,6 +8,7 @@ from datetime import datetime
 import numpy as np
 import pytest
 import trio
+from attrs import evolve
 
 from gossipfl.cluster.offer import decode_offer
 from gossipfl.common.time_units import DAY_S
@@ -19,6 +20,8 @@ from gossipfl.operator.first_node.private.mechanisms import Mechanisms
 from gossipfl.runtime.state.privacy_ledger import read_account
 from gossipfl.sources.lessons.calls.places import early_results_path
 from gossipfl.sources.lessons.results.store import open_timed_only
+from tests.data.pictures.drawn import write_classes
+from tests.data.recordings.files import tone, write_wav
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S
 from tests.simulation.test_lessons import cluster, only_calls, rooms, schema_of, teach
@@ -220,3 +223,53 @@ def test_a_result_does_not_make_the_number_of_labels_public(cluster, monkeypatch
         store.append([Result(time_s, time_s, ("awake",), 1.0)] * results)
     found(cluster, write(cluster, 900, time=times, state=[*STATES, ""]))
     assert counts == [900]
+
+
+def write_sounds(folder, counts):
+    """A class's only recording has many windows."""
+    for place, (name, count) in enumerate(counts.items()):
+        for number in range(count):
+            seconds = 0.1 if count > 1 else 20
+            write_wav(
+                folder / name / f"{number}.wav", tone(200 + 500 * place, seconds, seed=number)
+            )
+    return {"data": str(folder), "target": "folder1"}
+
+
+def write_pictures(folder, counts):
+    for name, count in counts.items():
+        write_classes(folder, count, name)
+    return {"data": str(folder), "target": "folder1"}
+
+
+def write_arrays(folder, counts):
+    labels = np.repeat([*counts], [*counts.values()])
+    np.savez(folder, X=np.random.default_rng(0).normal(size=(len(labels), 4)), y=labels)
+    return {"data": f"{folder}.npz", "target": "y"}
+
+
+@pytest.mark.parametrize("write_rows", [write_sounds, write_pictures, write_arrays])
+async def test_a_rare_class_of_whole_examples_stays_on_the_device(
+    cluster, autojump_clock, write_rows
+):
+    settings = write_rows(cluster.folder / "rows", {"flat": 50, "upright": 50, "slanted": 1})
+    first = cluster.found_by("first", privacy=f"{ROWS},alone", **settings)
+    assert cluster.operator.manifest.schema.classes == ("flat", "upright")
+    assert read_account(first.home).spent > 0
+    async with cluster.open():
+        await until(lambda: first.status()["privacy"]["steps"], within_s=60)
+        assert first.status()["privacy"]["epsilon"] <= 3
+
+
+async def test_few_recordings_wait_for_more_or_for_the_names_of_their_classes(
+    cluster, autojump_clock
+):
+    settings = write_sounds(cluster.folder / "rows", {"hum": 5, "knock": 5, "fall": 2})
+    first = cluster.found_by("first", privacy=ROWS, **settings)
+    async with cluster.open():
+        await until(lambda: "--labels" in first.device.definitions.waiting, within_s=30)
+        first.config = evolve(first.config, labels=(("hum", "hum"), ("knock", "knock")))
+        await restart(cluster, first)
+        await until(lambda: schema_of(first), within_s=30)
+        assert schema_of(first).classes == ("hum", "knock")
+    assert not read_account(first.home).by_course()

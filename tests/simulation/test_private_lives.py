@@ -91,7 +91,10 @@ def values(rows):
 class Life:
     """One machine, with a log and a program that stores its lessons. Its methods are the events."""
 
-    def __init__(self, folder, monkeypatch, seed=0, per="row", *, is_dated=True, has_log=True):
+    def __init__(
+        self, folder, monkeypatch, seed=0, per="row", *, is_dated=True, has_log=True, overlap=0
+    ):
+        """overlap: the number of rows that the log has twice."""
         monkeypatch.setenv("HOME", str(folder))
         self.cluster = Drafted(folder, monkeypatch)
         self.losses = Losses(monkeypatch, per)
@@ -106,7 +109,8 @@ class Life:
         monkeypatch.setattr(time, "time", lambda: self._skipped_s + trio.current_time())
         monkeypatch.setattr(volatile, "is_in_memory", lambda _: self._is_in_memory)
         monkeypatch.setattr(volatile, "_is_temporary", lambda _: False)
-        self._write(self._measure(400, step_s=DAY_S))
+        rows = self._measure(400, step_s=DAY_S)
+        self._write(rows[:overlap] + rows)
         self.node = self.cluster.found_by(
             "a",
             **({"data": str(self._path)} if has_log else only_calls(self.cluster, "a")),
@@ -202,6 +206,20 @@ class Life:
         await self._start()
         self._is_in_memory = False
 
+    async def restore(self):
+        """The backup is from the middle of a batch, and lacks a log's rows and some lessons."""
+        state = self.node.config.state
+        await self.cluster.stop(self.node)
+        backup = shutil.copytree(state, state.with_name("backup"))
+        await self._start()
+        await self.log()
+        await self.teach()
+        await trio.sleep(2 * LEARNING_S)
+        await self.cluster.stop(self.node)
+        shutil.rmtree(state)
+        backup.rename(state)
+        await self._start()
+
     async def _start(self):
         self.cluster.start(self.node)
         await until(lambda: self.node.device.agent and self.node.status()["privacy"], within_s=30)
@@ -290,3 +308,30 @@ async def test_status_shows_what_repeated_lessons_have_cost_under_release_0_9(
         epsilon = life.node.status()["privacy"]["epsilon"]
     assert life.losses.epsilon == pytest.approx(4.5, abs=0.1)
     assert epsilon == pytest.approx(life.losses.epsilon, abs=0.1)
+
+
+@pytest.mark.parametrize(("per", "is_dated"), [("row", False), ("day", True)])
+async def test_a_restored_backup_frees_no_budget(
+    tmp_path, monkeypatch, autojump_clock, per, is_dated
+):
+    life = Life(tmp_path, monkeypatch, per=per, is_dated=is_dated)
+    losses = life.losses
+    async with life.cluster.open():
+        await until(lambda: losses.calls["blurred"] > 5, within_s=LEARNING_S)
+        await life.restore()
+        await trio.sleep(10)
+        assert losses.epsilon <= 3.001
+        assert any("is a copy" in each["warning"] for each in life.node.found("data.warning"))
+        learnt = len(losses.spent)
+        await life.log()
+        await until(lambda: len(losses.spent) >= learnt + 25, within_s=LEARNING_S)
+
+
+async def test_overlapping_exports_pay_once_for_the_definition_and_the_batch(
+    tmp_path, monkeypatch, autojump_clock
+):
+    life = Life(tmp_path, monkeypatch, is_dated=False, overlap=300)
+    async with life.cluster.open():
+        await until(lambda: life.losses.calls["blurred"] == 50, within_s=LEARNING_S)
+    assert life.losses.epsilon == pytest.approx(3, abs=1e-3)
+    assert len(life.losses.spent) == 400

@@ -4,12 +4,43 @@ Otherwise the number of rows, and the side of each later one, would depend on it
 Its class is -1, or its values are NaN. No model gets such a row.
 """
 
+from collections.abc import Sequence
+from typing import Any, Final
+
 import numpy as np
 from attrs import evolve
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.schema import Schema
+
+# A target is far from this many deviations on. If the deviation exceeds the mean, as for a heater
+# that seldom runs, the noised scale is too narrow for the highest values, and the second applies.
+FAR: Final = 10.0
+FAR_IF_SKEWED: Final = 100.0
+# A target is in a unit that is too large if this multiple of it is within the usual deviations.
+KILO: Final = 1000.0
+USUAL: Final = 3.0
+
+
+def are_far(values: NDArray[Any], scale: Sequence[tuple[float, float]]) -> Mask:
+    """bool[n]: the targets [n, k] that are far outside the public scale, as in another unit.
+
+    Each row decides only about itself. 0 is the same in any unit, and a skewed scale can be that of
+    a machine that mostly rests, so no value is too small for it.
+    """
+    mean, deviation = np.transpose(scale)
+    is_skewed = deviation > np.abs(mean)
+    is_beyond = np.abs(values - mean) > np.where(is_skewed, FAR_IF_SKEWED, FAR) * deviation
+    is_tiny = (np.abs(values) < (np.abs(mean) + USUAL * deviation) / KILO) & (values != 0)
+    return np.asarray((is_beyond | (is_tiny & ~is_skewed)).any(axis=1))
+
+
+def with_far_blank(rows: Dataset, schema: Schema) -> Dataset:
+    """For the shared model only. The device's own model learns these rows."""
+    scale = schema.target_scale
+    return blanked(rows, are_far(rows.targets, scale)) if scale else rows
 
 
 def blank_targets(schema: Schema, rows: int) -> Targets:

@@ -22,7 +22,7 @@ from gossipfl.cluster.privacy.ledger import LINES_MAX, ROUNDING
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.dataset import Dataset, mixed_rows
-from gossipfl.data.preprocessing.blanks import blanked
+from gossipfl.data.preprocessing.blanks import blanked, with_far_blank
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.errors import StateError
 from gossipfl.gossip.links.peers import Peers
@@ -289,7 +289,7 @@ class RowBatches(Batches):
         self._begin(self._open_budget(line), rows, self._units_of(rows))
 
     def _read_rows(self) -> tuple[dict[str, Dataset], Present]:
-        """The training rows of each machine, among which repeated lessons are blank too."""
+        """The training rows of each machine, of which far and repeated ones are blank too."""
         machines = {}
         held = {}
         twins = []
@@ -297,6 +297,7 @@ class RowBatches(Batches):
         for name, source in self._inputs.machines.items():
             train, held_back = source.readings.with_blanks()
             if train is not None:
+                train = with_far_blank(train, self._manifest.schema)
                 history = self._inputs.lesson_history(name)
                 machines[name] = blanked(train, history.are_repeated(train))
                 twins.append(history.find_twins(train, self._reader))

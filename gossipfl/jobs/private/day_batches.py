@@ -20,6 +20,7 @@ from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Mask
 from gossipfl.data.dataset import Dataset, file_number, mixed_rows
 from gossipfl.data.known_rows import Keys
+from gossipfl.data.preprocessing.blanks import with_far_blank, without_blanks
 from gossipfl.data.sampling.days import days_of_rows
 from gossipfl.data.sampling.rewrites import example_keys
 from gossipfl.gossip.links.peers import Peers
@@ -96,7 +97,8 @@ class DayBatches(Batches):
             parts += samples.parts()
             count += len(copies)
         self._copies = count
-        return mixed_rows(parts)
+        rows = mixed_rows(parts)
+        return without_blanks(rows and with_far_blank(rows, self._manifest.schema))
 
     @property
     def _waiting(self) -> int:

@@ -16,6 +16,7 @@ from gossipfl.common.backlog import Backlog
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.known_rows import Keys
+from gossipfl.data.preprocessing.blanks import blanked, with_far_blank, without_blanks
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.sampling.readings import NEWEST, Readings
 from gossipfl.data.transforms.basis import Basis
@@ -97,6 +98,7 @@ class TrainingData(Inputs):
         self._records = context.privacy
         self._bulk = context.bulk
         self._clock = context.environment.wall_clock
+        self._schema = manifest.schema
         self._basis = manifest.input_basis()
         self._sharing = sharing if manifest.standardises else None
         self._mode = manifest.standardise
@@ -443,13 +445,21 @@ class TrainingData(Inputs):
         self._choose_again()
 
     async def copy_with_keys(self) -> tuple[Dataset | None, Keys]:
-        """A copy of all training rows as the model sees them, and their keys u64[n]."""
+        """A copy of the rows for a course as the model sees them, and their keys u64[n]."""
         async with self._using_rows():
             found: tuple[Dataset | None, Keys] = await self._run_blocking(self._copy_with_keys)
         return found
 
     def _copy_with_keys(self) -> tuple[Dataset | None, Keys]:
-        raw = self._training_rows()
+        from gossipfl.cluster.privacy.repeated_rows import are_repetitions  # only courses need it
+
+        usable = {}
+        for name, readings in self._readings.items():
+            train, held = readings.with_blanks()
+            if train is not None:
+                train = blanked(train, are_repetitions(train, held))
+                usable[name] = without_blanks(with_far_blank(train, self._schema))
+        raw = self._allowed("training", usable)
         if raw is None:
             return None, np.zeros(0, np.uint64)
         if raw.spans is not None:  # of equal rows, the older ones keep their keys

@@ -28,7 +28,7 @@ def describe_published(tasks: Sequence[Task]) -> Iterator[str]:
             continue
         if classes := manifest.schema.classes:
             names = first_names([*map(repr, classes)], NAMED_MAX)
-            if manifest.privacy and can_hide(manifest):
+            if manifest.privacy:
                 yield f"all members get these classes, and noise hides rarer ones: {names}"
             else:
                 yield f"all members get the names of these classes without protection: {names}"

@@ -105,7 +105,8 @@ class NewRows:
         if self._has_unknown_lines():
             note_first_rows(self._records, self.reader, rows.spans)
             self._note_early(rows)
-        if (copies := self._find_copies(rows)).size:
+        copies = np.union1d(self._find_copies(rows), rows.keys[rows.is_repetition])
+        if not np.isin(copies, self._read("copies")).all():
             known = np.union1d(self._read("known"), copies)
             self._write(known=known, copies=np.union1d(self._read("copies"), copies))
         of_others = self._spent_elsewhere(rows)

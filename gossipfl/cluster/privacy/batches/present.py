@@ -5,6 +5,7 @@ from collections.abc import Mapping
 import numpy as np
 from attrs import frozen
 
+from gossipfl.cluster.privacy.repeated_rows import are_repetitions
 from gossipfl.cluster.privacy.spending import Traces
 from gossipfl.cluster.privacy.used_rows import hash_cells
 from gossipfl.common.arrays import Float64Array, Mask
@@ -22,7 +23,7 @@ class Present:
     keys: u64[n]. Equal readings are numbered, so an appended row is new whatever it says.
     unnumbered: u64[n], without these numbers.  spans: see `Dataset`.
     places: u64[n], by which rows are counted. A row gets another one with a late result.
-    is_blank: bool[n]. Nothing public may depend on it.
+    is_blank, is_repetition: bool[n]. Nothing public may depend on them.
     held: the keys of the validation rows. An edit can make them training rows.
     twins, public_twins: see `Traces`. Stated times alone have found the public ones.
     """
@@ -32,6 +33,7 @@ class Present:
     spans: Float64Array
     places: Keys
     is_blank: Mask
+    is_repetition: Mask
     held: Keys
     twins: Float64Array | None = None
     public_twins: Float64Array | None = None
@@ -43,8 +45,9 @@ class Present:
         has_result = np.concatenate([*map(have_results, machines.values())])
         places = np.where(has_result, mixed(keys), keys)
         is_blank = np.concatenate([*map(are_blank, machines.values())])
-        of_held = [_identify(name, rows)[0] for name, rows in held.items()]
-        return cls(keys, unnumbered, spans, places, is_blank, np.concatenate([keys[:0], *of_held]))
+        repeats = [are_repetitions(rows, held.get(name)) for name, rows in machines.items()]
+        of_held = np.concatenate([keys[:0], *(_identify(name, x)[0] for name, x in held.items())])
+        return cls(keys, unnumbered, spans, places, is_blank, np.concatenate(repeats), of_held)
 
     @property
     def is_dated(self) -> Mask:

@@ -18,6 +18,7 @@ from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import name_key
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.preprocessing.blanks import are_far
 from gossipfl.data.quality.checks.nonsense import Labels
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference
 from gossipfl.data.quality.law import FITTED_MAX
@@ -41,6 +42,8 @@ SITE_DEVIATIONS: Final = 1.0
 EFFECT: Final = 0.25
 # A larger column whose smallest tenth is not odd beside the cluster's readings has both sizes.
 SMALL_SHARE: Final = 0.1
+# Under differential privacy, fewer targets far outside the scale can be a heavy tail.
+FAR_SHARE: Final = 0.25
 # Names for a conversion: the usual units of a quantity, the most usual first, and its words.
 QUANTITIES: Final = (
     (("°C", "°F", "K"), ("temp",)),
@@ -102,7 +105,7 @@ class Units(Check):
         self._findings: list[Finding] = []
 
     def look(self, rows: Dataset, new: int | None) -> Sequence[Finding]:
-        if self._lanes:
+        if self._lanes or self._schema.independent:
             self._rows = _sample(rows)
             self.moments = moments_of(self._rows, b"", self._mode)
         return ()
@@ -112,6 +115,9 @@ class Units(Check):
         if rows is None or reference.others is None:
             return ()
         columns = [*self._columns(rows, reference.others)]
+        if not self._lanes:  # under differential privacy, only targets are compared
+            far = (x for x in columns if x.is_far and not reference.given.has_unit(x.lane.name))
+            return [column.finding(Cause.ODD_SIZE) for column in far]
         self.sized = [x.lane.name for x in columns if x.is_shared(columns)]
         moved = self._columns(rows, [reference.published] if reference.published else [])
         changed = {x.lane.name for x in moved if not x.is_target and x.is_odd}
@@ -147,10 +153,11 @@ class Units(Check):
 
     def _columns(self, rows: Dataset, others: Sequence[Moments]) -> Iterator[_Column]:
         """Targets are compared with the scale of the definition, so they need no other device."""
-        if self.moments is None:
-            return
         schema = self._schema
+        if self.moments is None and self._lanes:
+            return
         for lane in self._lanes:
+            assert self.moments is not None
             own = sizes_of(lane, [self.moments])
             usual = sizes_of(lane, others)
             if len(own) and len(usual):
@@ -281,6 +288,12 @@ class _Column:
             apart = np.abs(self.own[0] - self.others[:, 0]).min()
             return bool(apart > ODD_DEVIATIONS * self.usual[1])
         return _factor(self.times) > ODD and self.nearest > MACHINES and self._has_shape
+
+    @property
+    def is_far(self) -> bool:
+        """Whether differential privacy blanks many of its values, or their unit has a prefix."""
+        values = self.readings[self.readings != 0, None]
+        return are_far(values, self.others.tolist()).mean() > FAR_SHARE or self.is_thousandfold(())
 
     def is_usual_in_some(self, classes: NDArray[Any]) -> bool:
         """Whether the rows of some classes are like the cluster's, which may lack the rest."""

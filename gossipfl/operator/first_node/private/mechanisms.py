@@ -38,6 +38,7 @@ DAY_VOTES: Final = 8
 # An attempt without a result is repeated when the units have grown by this factor.
 GROWTH: Final = 1.5
 NOTES_BYTES_MAX: Final = 2**20
+HIDES_RANGES: Final = "noise hides the ranges of the columns"
 STATE_THEM: Final = (
     "state the columns with `gossipfl cluster define --range COLUMN=LOW:HIGH`, and classes with "
     "`--categories COLUMN=A,B`"
@@ -79,7 +80,7 @@ class Mechanisms:
     """Call `open` first, and all methods under the lock of the ledger.
 
     They raise TooFewRows or StateError. Their arrays have only the rows that `open` has chosen.
-    filled: the noised share of the units that have a label.
+    filled: the noised share of the units that have a label.  remedy: what ends a wait.
     before_reading: these store which rows are read. The first mechanism calls them.
     """
 
@@ -88,6 +89,7 @@ class Mechanisms:
     ) -> None:
         self.notes = notes
         self.filled = 1.0
+        self.remedy = STATE_THEM
         self.before_reading: list[Callable[[], None]] = []
         self._book = records.book
         self._privacy = privacy
@@ -148,16 +150,16 @@ class Mechanisms:
     def _cost_of(self, mechanisms: float) -> float:
         return mechanisms * (SIGNAL_MIN / self.count) ** 2
 
-    def require(self, mechanisms: float, count_min: int = 0) -> None:
+    def require(self, mechanisms: float, count_min: int = 0, hidden: str = HIDES_RANGES) -> None:
         """Raises TooFewRows unless the units can pay for this many clear results."""
         if self._left < SHARE_MIN * self._budget:
-            raise TooFewRows(f"the rows have no privacy budget left for ranges, so {STATE_THEM}")
+            raise TooFewRows(f"the rows have no privacy budget left for ranges, so {self.remedy}")
         needed = math.ceil(SIGNAL_MIN * math.sqrt(mechanisms / self._left) / self.filled)
         due, reason = self.notes.results.get("due", (0, ""))
         if self._count < due:
             self._wait(reason, due)
         if self._count < max(needed, count_min):
-            self._wait("noise hides the ranges of the columns", max(needed, count_min))
+            self._wait(hidden, max(needed, count_min))
 
     def give_up(self, reason: str) -> NoReturn:
         """Ends an attempt. The moment of the next one follows from the public count alone."""
@@ -166,7 +168,7 @@ class Mechanisms:
         self._wait(reason, due)
 
     def _wait(self, reason: str, due: int) -> NoReturn:
-        remedy = f"To begin sooner, {STATE_THEM}"
+        remedy = f"To begin sooner, {self.remedy}"
         if earlier_lines(self._book.account.entries):
             remedy += f". The rows from before its start do not count. {ADVICE}"
         if self._days is None:

@@ -5,6 +5,7 @@ import time
 from collections.abc import Sequence
 from functools import partial, reduce
 from itertools import compress
+from pathlib import Path
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -23,10 +24,12 @@ from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name, name_words, without_unit
 from gossipfl.data.cleaning.survey import TRANSPORT
+from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.data.resampling.inference import names_diagnostic, presume_kind
 from gossipfl.data.results.marks import mark_of
 from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.days import NEEDS_TIMES, NO_DAY, days_of_times
+from gossipfl.data.schema import infer_classes
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
 from gossipfl.errors import DataError, TooFewRows
@@ -44,6 +47,7 @@ from gossipfl.operator.first_node.private.survey import (
     TargetSurvey,
     find_header,
     find_inputs,
+    spelt_once,
 )
 from gossipfl.operator.first_node.published import NAMED_MAX
 from gossipfl.runtime.state.home import Home
@@ -54,6 +58,7 @@ from gossipfl.sources.lessons.results.store import read_lessons
 from gossipfl.tasks.draft_options import Declared, read_specs, unnamed
 from gossipfl.tasks.manifests import SCALED
 from gossipfl.tasks.private_layers import with_hidden_layer
+from gossipfl.tasks.reading import read
 
 # The file of `Notes` in the state directory.
 NOTES: Final = "noised-survey.json"
@@ -61,6 +66,10 @@ LEFT_OUT: Final = (
     "the shared model leaves out {}: texts, meters, identifiers and columns with few readings. "
     "`gossipfl cluster define` adds one with --use-column and --range or --categories"
 )
+# Fewer recordings would spend their budget on a count that can hardly show two classes.
+RECORDINGS_MIN: Final = 40
+HIDES_CLASSES: Final = "noise hides the classes"
+NAME_CLASSES: Final = "name each class, as in --labels fall=fall"
 
 
 class _Machine(NamedTuple):
@@ -109,6 +118,31 @@ class PrivateModel:
         count = int(self._mechanisms.count / self._share_of_day)
         return with_hidden_layer(manifest, count, self._options.keys())
 
+    def count_classes(self, plain: Manifest) -> Manifest:
+        """For signals, pictures and arrays: this model without its rare classes."""
+        mechanisms = self._mechanisms
+        mechanisms.remedy = NAME_CLASSES
+        schema = plain.schema
+        machine = next(iter(self._config.machines.values()))
+        assert isinstance(machine.data, Path)
+        examples = read(machine.data, schema=schema, given=machine.format)
+        labels = examples.class_indices
+        if examples.recordings is not None and has_recordings(machine.data, schema):
+            labels = labels[np.unique(examples.recordings, return_index=True)[1]]
+        classes = {*self._named, schema.empty_class} - {""}
+        with self._records.book.lock:
+            settle_doubt(Home(self._config.state), self._records.book, self._privacy.budget)
+            labels = labels[mechanisms.open(np.full(len(labels), np.nan), time.time())]
+            self._note_reading(np.full(len(examples), np.nan))
+            if len(classes) < 2 or len(labels) >= RECORDINGS_MIN:
+                mechanisms.require(0, RECORDINGS_MIN, HIDES_CLASSES)
+                classes.update(*mechanisms.words([[schema.classes[x] for x in labels]], 0))
+            if len(classes) < 2:
+                mechanisms.give_up(HIDES_CLASSES)
+        mechanisms.notes.clear()
+        schema = evolve(schema, classes=infer_classes({*spelt_once(sorted(classes))}, "--labels"))
+        return derive(plain.cluster, Needs(schema), self._options, like=machine.data)
+
     def _read_machine(self, machine: str) -> _Machine | None:
         """None if it lacks the target."""
         timeline = self._offering.read_private(machine)
@@ -129,6 +163,10 @@ class PrivateModel:
         labels = labels.relabelled(dict(self._config.machines[machine].labels))
         others = rows.cells_of_table(timeline, self._disclosed)
         columns = [labels, *(column for column in others if column.name != target.name)]
+        if not np.isfinite(times).any():
+            inputs = [x for x in columns[1:] if not find_name(x.name, self._spec.without)]
+            is_new = ~rows.find_repeated(labels, inputs, table.lines)
+            columns = [column.only(is_new) for column in columns]
         counts = np.ones(len(times), np.bool_)
         if self._offering.has_only_results(machine):  # they count like lessons
             counts = ~labels.have(Form.MISSING)

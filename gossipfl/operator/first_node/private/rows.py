@@ -7,9 +7,12 @@ from enum import IntEnum
 import numpy as np
 from attrs import evolve, frozen
 
+from gossipfl.cluster.privacy.repeated_rows import find_repetitions
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
+from gossipfl.data.cleaning.identifiers import names_identifier
+from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text, labels_of
@@ -42,6 +45,12 @@ class Cells:
     forms: IndexArray
     numbers: Float64Array
     texts: Sequence[str] = ()
+
+    @property
+    def is_index(self) -> bool:
+        """Whether its name is that of an identifier or a row number."""
+        name = self.name
+        return names_identifier(name) or (names_row_number(name) and not name.isdecimal())
 
     def have(self, *forms: Form) -> Mask:
         return np.isin(self.forms, forms)
@@ -94,6 +103,14 @@ def _forms_of_numbers(numbers: Float64Array) -> IndexArray:
 
 def _form_of_text(text: str) -> Form:
     return Form.SWITCH if name_key(text) in FLAGS else Form.TEXT
+
+
+def find_repeated(target: Cells, inputs: Sequence[Cells], lines: IndexArray) -> Mask:
+    """bool[n]: see `find_repetitions`.  lines: their numbers, which begin again in each file."""
+    columns = [target, *(column for column in inputs if not column.is_index)]
+    cells = np.nan_to_num(np.column_stack([column.numbers for column in columns]))
+    files = np.cumsum(np.diff(lines, prepend=0) <= 0, dtype=np.float64)
+    return find_repetitions(cells[:, 1:].astype(np.float32), cells[:, :1], files)
 
 
 def in_common(first: Sequence[Cells], second: Sequence[Cells]) -> list[Cells]:

@@ -11,9 +11,7 @@ from attrs import evolve
 from gossipfl.cluster.privacy.scales import MECHANISMS
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name, name_key
-from gossipfl.data.cleaning.identifiers import names_identifier
 from gossipfl.data.cleaning.sparse import EMPTY_SHARE
-from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.resampling.inference import CLASSES_LIKELY, is_numbered
@@ -106,7 +104,7 @@ class TargetSurvey:
         later = self._of_inputs + (OF_COLUMN if form == Form.WHOLE else 0)
         mechanisms.require(later + min(later / 2, OF_CLASSES_MAX))
         (frequent,) = mechanisms.words([self._target.texts], later)
-        classes = _spelt_once([*self._named, *frequent])
+        classes = spelt_once([*self._named, *frequent])
         if form == Form.WHOLE and not self._are_classes(classes):
             return [], ""
         empty = ""
@@ -160,7 +158,7 @@ def find_inputs(
         later = MECHANISMS * (values + len(inputs) - len(with_texts))
         frequent = mechanisms.words([column.texts for column in with_texts], later)
         for column, words in zip(with_texts, frequent, strict=True):
-            categories = sorted(_spelt_once(words)[:CATEGORIES_MAX])
+            categories = sorted(spelt_once(words)[:CATEGORIES_MAX])
             inputs[column] = evolve(inputs[column], words=tuple(categories))
     usable = [outline for outline in inputs.values() if outline.form != "words" or outline.words]
     if not usable:
@@ -170,13 +168,11 @@ def find_inputs(
 
 def _cases(column: Cells, *, is_disclosed: bool) -> list[np.ndarray]:
     """Readings, states of a switch, and texts. Whole numbers can only count or name things."""
-    name = column.name
-    is_index = names_identifier(name) or (names_row_number(name) and not name.isdecimal())
-    readings = [Form.VALUE] if is_index and not is_disclosed else [Form.VALUE, Form.WHOLE]
+    readings = [Form.VALUE] if column.is_index and not is_disclosed else [Form.VALUE, Form.WHOLE]
     return [column.have(*readings), column.have(Form.SWITCH), column.have(Form.TEXT)]
 
 
-def _spelt_once(words: Iterable[str]) -> list[str]:
+def spelt_once(words: Iterable[str]) -> list[str]:
     """The first spelling of each."""
     spellings: dict[str, str] = {}
     for word in words:

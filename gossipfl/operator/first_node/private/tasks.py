@@ -32,13 +32,11 @@ def for_new_cluster(
 ) -> list[Task]:
     """tasks: with the models that the file would get without noise, if it gets any."""
     (task,) = tasks
-    if _is_beyond_noise(task):
-        return [task]
     offering = Offering(config, {}, taught=lambda: [task.options["target"]])
     home = Home(config.state)
     note_start(home, has_unused_rows=config.unused_rows)
     model = PrivateModel(task, config, offering, _open_records(home))
-    manifest = model.make(cluster)
+    manifest = _define(model, cluster, task)
     for note in model.notes:
         say(note)
     return [Task(task.options, manifest)]
@@ -85,25 +83,27 @@ class PrivateTasks:
             return task
         device = self._device
         cluster = device.definitions.joined.cluster
+        plain = Task(task.options)
         if self._has_example:
             with suppress(DataError):
                 (plain,) = with_models(cluster, [task], device.config)
-                if _is_beyond_noise(plain):
-                    return plain
         # A running job would overwrite a line that its own copy of the ledger lacks.
         records = device.agent.context.privacy if device.agent else None
         assert device.offering is not None
         model = PrivateModel(
             task, device.config, device.offering, records or _open_records(device.home)
         )
-        manifest = model.make(cluster)
+        manifest = _define(model, cluster, plain)
         notes += model.notes
         return Task(task.options, manifest)
 
 
-def _is_beyond_noise(task: Task) -> bool:
-    """Signals, pictures and arrays are defined without noise, and their owner is told so."""
-    return isinstance(task.manifest, Manifest) and not can_hide(task.manifest)
+def _define(model: PrivateModel, cluster: str, plain: Task) -> Manifest:
+    """Signals, pictures and arrays keep their plain scales, and their owner is told so."""
+    manifest = plain.manifest
+    if not isinstance(manifest, Manifest) or can_hide(manifest):
+        return model.make(cluster)
+    return model.count_classes(manifest) if manifest.schema.classes else manifest
 
 
 def _open_records(home: Home) -> PrivacyRecords:
