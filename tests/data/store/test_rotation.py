@@ -4,6 +4,7 @@ import bz2
 import gzip
 import lzma
 import tempfile
+from compression import zstd
 
 import msgpack
 import pytest
@@ -15,7 +16,7 @@ from gossipfl.sources.source import Source
 START_S = 1_790_000_000
 HEADER = "time,x,y\n"
 SCHEMA = Schema(columns=("x",), target="y", classes="ab", windowing=Windowing(length=3))
-PACKERS = {"gz": gzip.compress, "bz2": bz2.compress, "xz": lzma.compress}
+PACKERS = {"gz": gzip.compress, "bz2": bz2.compress, "xz": lzma.compress, "zst": zstd.compress}
 
 
 def append(path, first, end):
@@ -104,7 +105,9 @@ def test_the_renamed_file_and_the_new_one_grow_together(node):
     assert sorted(node.trained) == [*range(first, first + 40), *range(1002, 1040)]
 
 
-@pytest.mark.parametrize("name", ["log-2026-12-27.csv.gz", "log.csv.1.bz2", "log.csv.xz"])
+@pytest.mark.parametrize(
+    "name", ["log-2026-12-27.csv.gz", "log.csv.1.bz2", "log.csv.xz", "log.csv.1.zst"]
+)
 def test_a_log_is_compressed_with_unread_rows(node, name):
     node.write(node.log)
     pack(node.log, name)
