@@ -251,8 +251,8 @@ class NodeConfig(Sensitivity, FormatFields):
     unused_rows: bool = setting(
         False,
         "Confirm that no device has trained on the present rows with differential privacy. "
-        "A device that replaces another, or keeps its state in memory, otherwise assumes that "
-        "their privacy budget is spent.",
+        "A device that replaces another, or whose state is a copy or in memory, otherwise assumes "
+        "that their privacy budget is spent.",
         is_switch=True,
     )
     preset: str = setting(

@@ -86,8 +86,8 @@ FLOWS: Final = (
     Flow("Names, units, classes, quantiles and rounded scales of its first rows, and hashes of "
          "texts that do not look like names or addresses. A protected cluster gets only the texts "
          "that --columns names. If it predicts classes or values from a table, the only statistics "
-         "are noised means and deviations. With --privacy, noised counts also decide which "
-         "classes, texts and kinds of columns that table shows",
+         "are noised means and deviations. With --privacy, noised counts also decide the "
+         "classes, and which texts and kinds of columns a table shows",
          "all members", "DefinitionUpdate", need=Need.FOUNDER),
     Flow("That it has an open question, or that its labels or answers are in doubt", _WATCHERS,
          "Vitals Report", "scores"),
