@@ -87,6 +87,7 @@ async def test_a_real_home_assistant_shows_all_nodes(swarm: Swarm, tmp_path: Pat
     command = [CORE / "bin/python", Path(__file__).with_name("home_assistant_core.py")]
     alarms = "--alarm", "02 for 0 s", "--alarm", "light < 0"
     options = *FAST, "--mqtt", f"127.0.0.1:{port}"
+    learnt = {"sensor.node_0_predicted_room": "02", "binary_sensor.node_0_alarm_02": "on"}
     former, changed = "binary_sensor.node_0_alarm_light_0", "binary_sensor.node_0_alarm_light_5"
 
     async with trio.open_nursery() as nursery:
@@ -96,13 +97,10 @@ async def test_a_real_home_assistant_shows_all_nodes(swarm: Swarm, tmp_path: Pat
                     trio.run_process, [*command, tmp_path, str(port)], stdout=subprocess.PIPE
                 )
                 core = await nursery.start(start)
-                states = await until(
-                    core, lambda found: found.get("sensor.node_0_predicted_room") == "02"
-                )
+                # In one wait, because both can arrive in the same change.
+                states = await until(core, lambda found: found.items() >= learnt.items())
                 assert states["binary_sensor.node_1_problem"] == "off"
                 assert states["sensor.node_2_neighbours"] == "2"
-                alarm = "binary_sensor.node_0_alarm_02"
-                states = await until(core, lambda found: found[alarm] == "on")
                 assert states[former] == "off"
                 process = swarm.members[0].process
                 assert process is not None
