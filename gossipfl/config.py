@@ -16,19 +16,10 @@ from gossipfl.common.addresses import Addresses, Files
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.conditions.language import Conditions, parse_conditions
 from gossipfl.common.local_time import timestamp
-from gossipfl.common.machine_names import (
-    ONLY,
-    PLACEHOLDER,
-    are_periods,
-    find_names,
-    own_data,
-    own_pairs,
-    parse_names,
-)
+from gossipfl.common.machine_names import ONLY, PLACEHOLDER, find_names, own_data, own_pairs
 from gossipfl.common.options import shared_values
 from gossipfl.common.toml import build, check_keys, read_toml, setting
 from gossipfl.data.format import FileFormat, FormatFields
-from gossipfl.data.readers.endings import kind_of
 from gossipfl.errors import ConfigError
 from gossipfl.protocol.coordinator.fallback import FallbackSettings
 from gossipfl.protocol.gossip.allowance import DAY_MIN, MESSAGE_MIN, Limits
@@ -552,13 +543,7 @@ class NodeConfig(Sensitivity, FormatFields):
     def machine_names(self) -> tuple[str, ...]:
         """Those that the owner has given, or those of several files. Raises ConfigError."""
         is_divided = any(PLACEHOLDER in text for _, text in (*self.where, *self.columns))
-        data = None if self.joins_files else self.data
-        return find_names(data, self.machine, is_divided=is_divided)
-
-    @cached_property
-    def joins_files(self) -> bool:
-        """Whether `data` has several files of one machine. Raises ConfigError."""
-        return isinstance(self.data, Files) and are_of_one_machine(self.data, self.machine)
+        return find_names(self.data, self.machine, is_divided=is_divided)
 
     @cached_property
     def machines(self) -> Mapping[str, Self]:
@@ -569,7 +554,7 @@ class NodeConfig(Sensitivity, FormatFields):
             pairs = {key: own_pairs(getattr(self, key), name, names) for key in PAIR_KEYS}
             if len(names) == 1 and all(getattr(self, key) == pairs[key] for key in pairs):
                 break
-            data = self.data if self.joins_files else own_data(self.data, name, names, self.machine)
+            data = own_data(self.data, name, names, self.machine)
             own = attrs.evolve(self, data=data, machine=(name,), **pairs)  # type: ignore[arg-type]
             found[name if len(names) > 1 else ONLY] = own
         return found or {ONLY: self}
@@ -729,13 +714,6 @@ def _load[T](
         else:
             raise
     return build_from(joined, source)
-
-
-def are_of_one_machine(paths: Sequence[Path], machine: Sequence[str]) -> bool:
-    """Whether to read these files like a folder.  machine: the texts of `--machine`."""
-    if not all(kind_of(each).in_folders and not each.is_dir() for each in paths):
-        return False
-    return len(parse_names(machine)) == 1 if machine else are_periods(paths)
 
 
 def page_address(given: str | int) -> str:

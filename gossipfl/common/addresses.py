@@ -114,7 +114,7 @@ class Addresses(tuple[Address, ...]):
 
 
 class Files(tuple[Path, ...]):
-    """Several files or folders, each of one machine. See also `NodeConfig.joins_files`."""
+    """Several files or folders, either one for each machine, or all of the same machine."""
 
 
 def names_of(addresses: Sequence[Address]) -> list[str]:

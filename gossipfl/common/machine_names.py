@@ -51,6 +51,8 @@ def find_names(data: Data, given: Sequence[str], *, is_divided: bool) -> tuple[s
             )
         return every
     if isinstance(data, Files):
+        if len(names) == 1 or (not names and are_periods(data)):
+            return names  # one machine, whose own settings keep all files
         if names and len(names) != len(data):
             raise ConfigError(
                 f"--data has {len(data)} files, and --machine {len(names)} names: give a name for "
@@ -68,7 +70,7 @@ def find_names(data: Data, given: Sequence[str], *, is_divided: bool) -> tuple[s
 def own_data(data: Data, machine: str, names: Sequence[str], given: Sequence[str]) -> Data:
     """The files or addresses of one of these machines.  given: the texts of `--machine`."""
     if not isinstance(data, Addresses):
-        return data[names.index(machine)] if isinstance(data, Files) else data
+        return data[names.index(machine)] if isinstance(data, Files) and names[1:] else data
     key = name_key(machine)
     found = []
     for address in data:

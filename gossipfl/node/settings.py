@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve
 
-from gossipfl.common.addresses import is_address, parse_source_address
+from gossipfl.common.addresses import Files, is_address, parse_source_address
 from gossipfl.common.listing import escaped, join
 from gossipfl.common.options import flag_of
 from gossipfl.common.paths import readable
@@ -56,7 +56,7 @@ def check_addresses(flags: dict[str, Any], path: Path | None, settings: NodeConf
 
 def check_data_exists(settings: NodeConfig) -> None:
     """Raises ConfigError for a missing file or folder."""
-    for data in (each.data for each in settings.machines.values()):
+    for data in settings.data if isinstance(settings.data, Files) else [settings.data]:
         if isinstance(data, Path) and not readable(data, ConfigError).exists():
             raise ConfigError(f"--data {data}: there is no such file or folder")
 

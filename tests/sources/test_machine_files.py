@@ -69,7 +69,6 @@ def start(**settings) -> tuple[dict, list[dict]]:
         ({"data": ["jan.csv", "feb.csv"]}, [""]),
         ({"data": ["log-2026-01.csv", "log-2026-02.csv"]}, [""]),
         ({"data": ["a.csv", "b.csv"], "machine": "pump"}, [""]),
-        ({"data": ["jan.xlsx", "feb.xlsx"]}, ["jan", "feb"]),  # a folder would not read them
         ({"data": ["a.csv", "a.csv"]}, [""]),
         ({"data": "mqtt://pi", "machine": "room1"}, [""]),
         ({"data": ["mqtt://pi", "modbus://plc?machine=pump"], "machine": "a"}, ["a", "pump"]),

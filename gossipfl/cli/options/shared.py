@@ -9,8 +9,8 @@ import click
 from click.core import ParameterSource
 
 from gossipfl.common.addresses import Addresses, check_no_secret, is_address, parse_data
-from gossipfl.common.machine_names import names_of_files
-from gossipfl.config import NodeConfig, are_of_one_machine
+from gossipfl.common.machine_names import are_periods, names_of_files
+from gossipfl.config import NodeConfig
 
 if TYPE_CHECKING:
     from gossipfl.data.preprocessing.arrays import Arrays
@@ -109,7 +109,7 @@ def machine_data[T](
         return file_or_addresses(context, parameter, given)
     paths = [*dict.fromkeys(Path(str(each)) for each in given)]
     if not context.params.get("machine") and len(paths) > 1:
-        if are_of_one_machine(paths, ()):
+        if are_periods(paths):
             note = "all files are of one machine; if they are not, give --machine for each"
         else:
             note = f"each --data is a machine: {', '.join(names_of_files(paths))}"

@@ -7,12 +7,13 @@ from pathlib import Path
 from attrs import evolve
 
 from gossipfl.common.addresses import Files
+from gossipfl.common.machine_names import ONLY
 from gossipfl.common.systems import system
 from gossipfl.common.systems.links import make_link
 from gossipfl.config import NodeConfig
-from gossipfl.data.readers.endings import SUFFIXES
+from gossipfl.data.readers.endings import SUFFIXES, kind_of
 from gossipfl.data.readers.faults import file_errors
-from gossipfl.errors import StateError
+from gossipfl.errors import DataError, StateError
 from gossipfl.runtime.state.written import LINKED
 
 
@@ -24,13 +25,17 @@ def folder_of_links(state: Path, files: Files) -> Path:
 
 def with_linked_files(config: NodeConfig) -> NodeConfig:
     """Replaces the files of one machine with their folder. Raises DataError or StateError."""
-    if not config.joins_files:
-        return config
     files = config.data
-    assert isinstance(files, Files)
+    if not isinstance(files, Files) or ONLY not in config.machines:
+        return config
     for file in files:
         with file_errors(file):
             file.stat()
+        if file.is_dir() or not kind_of(file).in_folders:
+            raise DataError(
+                f"{file} cannot be read together with other files: put the rows of one machine "
+                "into CSV files, or give --machine NAME for each --data"
+            )
     folder = folder_of_links(config.state, files)
     try:
         for each in config.state, folder.parent, folder:

@@ -73,6 +73,11 @@ def test_a_missing_file_is_named():
         with_linked_files(config(write("jan.csv"), "feb.csv"))
 
 
+def test_a_file_that_a_folder_would_skip_is_refused():
+    with pytest.raises(DataError, match=r"jan\.csv\.gz cannot be read together"):
+        with_linked_files(config(write("jan.csv.gz"), write("feb.csv")))
+
+
 def test_the_settings_of_the_node_apply_to_its_files():
     given = config(write("jan.csv"), write("feb.csv"))
     with_linked_files(given)
