@@ -37,8 +37,9 @@ def only_jitters(readings: Float64Array) -> bool:
 
 def sound_moments(readings: Float64Array) -> Float64Array:
     """The mean and the deviation, without NaN and without faults, which statistics leave out."""
-    known = readings[~np.isnan(readings)]
-    faults = faulty_readings((known - known[0]).astype(np.float32)[:, None])
+    known = np.sort(readings[~np.isnan(readings)])
+    distances = np.clip(known - known[len(known) // 2], -FLOAT32_MAX, FLOAT32_MAX)
+    faults = faulty_readings(distances.astype(np.float32)[:, None])
     sound = known[~faults[0]] if faults else known
     return np.array([sound.mean(), sound.std()])
 
