@@ -87,8 +87,14 @@ async def test_a_real_home_assistant_shows_all_nodes(swarm: Swarm, tmp_path: Pat
     command = [CORE / "bin/python", Path(__file__).with_name("home_assistant_core.py")]
     alarms = "--alarm", "02 for 0 s", "--alarm", "light < 0"
     options = *FAST, "--mqtt", f"127.0.0.1:{port}"
-    learnt = {"sensor.node_0_predicted_room": "02", "binary_sensor.node_0_alarm_02": "on"}
     former, changed = "binary_sensor.node_0_alarm_light_0", "binary_sensor.node_0_alarm_light_5"
+    learnt = {
+        "sensor.node_0_predicted_room": "02",
+        "binary_sensor.node_0_alarm_02": "on",
+        former: "off",
+        "binary_sensor.node_1_problem": "off",
+        "sensor.node_2_neighbours": "2",
+    }
 
     async with trio.open_nursery() as nursery:
         with mosquitto(tmp_path, port, "allow_anonymous true"):
@@ -97,11 +103,8 @@ async def test_a_real_home_assistant_shows_all_nodes(swarm: Swarm, tmp_path: Pat
                     trio.run_process, [*command, tmp_path, str(port)], stdout=subprocess.PIPE
                 )
                 core = await nursery.start(start)
-                # In one wait, because both can arrive in the same change.
-                states = await until(core, lambda found: found.items() >= learnt.items())
-                assert states["binary_sensor.node_1_problem"] == "off"
-                assert states["sensor.node_2_neighbours"] == "2"
-                assert states[former] == "off"
+                # In one wait, because they arrive in any order, and also together.
+                await until(core, lambda found: found.items() >= learnt.items())
                 process = swarm.members[0].process
                 assert process is not None
                 process.kill()
