@@ -21,7 +21,7 @@ def find_repetitions(readings: Float32Array, targets: Float64Array, files: Float
     changes = np.cumsum(keys != np.roll(keys, 1))
     # A machine that rests writes the same run into each file.
     is_varied = changes[RUN - 1 :] - changes[: 1 - RUN] >= RUN // 2
-    is_from_earlier_file = files[find_first([keys], [keys])] != files
+    is_from_earlier_file: Mask = files[find_first([keys], [keys])] != files
     is_in_run = find_repeated_runs(keys, RUN, is_varied) & is_from_earlier_file
     # The target makes more rows fine, but a later export can have corrected it.
     return is_in_run | find_copies(readings, targets) | find_copies(readings, targets[:, :0])

@@ -293,7 +293,8 @@ class _Column:
     def is_far(self) -> bool:
         """Whether differential privacy blanks many of its values, or their unit has a prefix."""
         values = self.readings[self.readings != 0, None]
-        return are_far(values, self.others.tolist()).mean() > FAR_SHARE or self.is_thousandfold(())
+        share = float(are_far(values, self.others.tolist()).mean())
+        return share > FAR_SHARE or self.is_thousandfold(())
 
     def is_usual_in_some(self, classes: NDArray[Any]) -> bool:
         """Whether the rows of some classes are like the cluster's, which may lack the rest."""
