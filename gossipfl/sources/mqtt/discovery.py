@@ -17,7 +17,6 @@ from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.keys import TIME
 from gossipfl.data.records.values import canonical_unit, read_value
 from gossipfl.sources.homeassistant.sensor_model import TIMES, kind_of_classes, unit_of_class
-from gossipfl.sources.mqtt.jinja.parser import LENGTH_MAX
 from gossipfl.sources.mqtt.route import (
     COMMAND,
     EVENT,
@@ -32,7 +31,7 @@ from gossipfl.sources.mqtt.route import (
     as_text,
     left_out,
 )
-from gossipfl.sources.mqtt.templates import Template, mentioned, read_template
+from gossipfl.sources.mqtt.templates import LENGTH_MAX, Template, mentioned, read_template
 from gossipfl.sources.mqtt.topics import is_topic
 
 PREFIX: Final = "homeassistant"

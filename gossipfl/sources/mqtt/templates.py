@@ -10,12 +10,19 @@ from gossipfl.data.cells.words import MISSING_NUMBERS
 from gossipfl.data.records.documents.layouts import LIST_MAX
 from gossipfl.data.records.documents.loading import DEPTH_MAX, load_json
 from gossipfl.data.records.values import read_value
-from gossipfl.sources.mqtt.jinja.evaluation import UNDEFINED, check, evaluate, nodes_of
-from gossipfl.sources.mqtt.jinja.parser import LENGTH_MAX, Node, Unsupported, parse
+from gossipfl.sources.mqtt.jinja.evaluation import (
+    UNDEFINED,
+    Node,
+    Unsupported,
+    check,
+    evaluate,
+    nodes_of,
+)
 
 # The keys and list indices that lead to a value in a document.
 JsonPath = tuple[str | int, ...]
 
+LENGTH_MAX: Final = 1000
 # They leave a value as it is, apart from its type and case.
 _NEUTRAL: Final = (
     "|float",
@@ -98,8 +105,14 @@ class Template:
 @lru_cache(256)
 def read_template(text: str) -> Template | str:
     """The template, or else the part of it that is not supported."""
+    if len(text) > LENGTH_MAX:
+        return "its length"
+    if not text.strip():
+        return Template()
+    from gossipfl.sources.mqtt.jinja.parser import parse  # Jinja takes 4 MB
+
     try:
-        tree = _unguarded(parse(text)) if text.strip() else _WHOLE
+        tree = _unguarded(parse(text))
         check(tree)
     except Unsupported as error:
         return str(error)[:40]

@@ -78,6 +78,11 @@ def test_the_output_is_that_of_jinja_or_missing(text, payload, output):
         ("{{ value }}0", "0"),
         ("{{ value ~ '0' }}", "~"),
         ("{{ value.__class__ }}", ".__class__"),
+        ("{{ value + " + "9" * 900 + " }}", "9" * 40),
+        ("{{ " + "(" * 490 + "value" + ")" * 490 + " }}", "its depth"),
+        ("{{ value + \u0661.\u0665 }}", "its syntax"),
+        ("{{ value_json['\\ud800'] }}", "\\"),
+        ("{{ value | round(*[1]) }}", "*"),
         ("{{ 1" + " + 1" * 100 + " }}", "its length"),
     ],
 )

@@ -7,16 +7,33 @@ One difference is intended: the default of a filter never replaces a failed read
 import math
 import operator
 from collections.abc import Callable, Iterator
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from gossipfl.common.signatures import signature_of
-from gossipfl.sources.mqtt.jinja.parser import Node, Unsupported
 
 # Stands for a key that a message lacks.
 UNDEFINED: Final = object()
+# The kinds of nodes whose parts are no nodes.
+ENDS: Final = ("constant", "leaf")
 _TEXT_MAX: Final = 1000
 _ROUNDINGS: Final = {"ceil": math.ceil, "floor": math.floor}
 _Number = int | float
+
+
+class Unsupported(Exception):
+    """Its argument names the part of a template that is not understood."""
+
+
+class Node(NamedTuple):
+    """kind: "constant" with its value, "leaf" with its path, or an operation on further nodes.
+
+    A path begins with `value` or `value_json`. Filters begin with "|", methods with ".", and tests
+    with "is ". "table" has keys and values in turns, "list" has values, and "item" looks one up.
+    An argument with a name has the kind "NAME=".
+    """
+
+    kind: str
+    parts: tuple[Any, ...]
 
 
 def _number(value: object) -> _Number:
@@ -136,12 +153,12 @@ _OPERATIONS: Final[dict[str, Callable[..., object]]] = {
     "table": lambda *parts: dict(zip(parts[::2], parts[1::2], strict=True)),
     "list": lambda *parts: list(parts),
 }
-_LAZY: Final = ("constant", "leaf", "if", "and", "or")
+_LAZY: Final = (*ENDS, "if", "and", "or")
 
 
 def nodes_of(tree: Node) -> Iterator[Node]:
     yield tree
-    for part in tree.parts if tree.kind not in ("constant", "leaf") else ():
+    for part in tree.parts if tree.kind not in ENDS else ():
         yield from nodes_of(part)
 
 
@@ -168,7 +185,7 @@ def evaluate(tree: Node, leaf: object) -> object:
 
 def _value(node: Node, leaf: object) -> object:
     kind, parts = node
-    if kind in ("constant", "leaf"):
+    if kind in ENDS:
         return leaf if kind == "leaf" else parts[0]
     if kind == "if":
         return _value(parts[1 if _is_true(_value(parts[0], leaf)) else 2], leaf)
