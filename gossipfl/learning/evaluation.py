@@ -48,20 +48,6 @@ def with_errors(evaluation: Evaluation, answers: Float32Array, values: Float32Ar
     return evolve(evaluation, error=float(squares.mean()) ** 0.5, errors=errors)
 
 
-def row_losses(loss: Loss, outputs: Float64Array, targets: Float32Array) -> Float64Array:
-    """The loss f64[..., n] of each row, for the outputs f64[..., n, k] of one model or several."""
-    losses: Float64Array
-    if loss == "cross-entropy":
-        logits = outputs - outputs.max(-1, keepdims=True)
-        chosen = logits[..., np.arange(len(targets)), targets[:, 0].astype(np.int64)]
-        losses = np.log(np.exp(logits).sum(-1)) - chosen
-    elif loss == "binary":
-        losses = binary_losses(outputs, targets).sum(-1)
-    else:
-        losses = value_losses(loss, outputs - targets).mean(-1)
-    return losses
-
-
 def value_losses(loss: Loss, errors: Float64Array) -> Float64Array:
     losses: Float64Array = np.square(errors) if loss == "squared-error" else _huber(np.abs(errors))
     return losses

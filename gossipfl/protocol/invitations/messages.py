@@ -48,7 +48,6 @@ class Verdict(IntEnum):
 
 
 _ANOTHER: Final = "get a new one with `gossipfl cluster invite` on the inviting device"
-_BY_KEY: Final = "only `gossipfl cluster invite --replace NAME` or `admit` admits its key again"
 # The reason and the remedy of each refusal.
 REFUSALS: Final = {
     Verdict.USED: ("the invitation is used up", _ANOTHER),
