@@ -11,7 +11,7 @@ import pytest
 import tests.starts.confined
 from gossipfl.kernels.toolchain import executable, presence
 from gossipfl.kernels.toolchain.presence import DISABLED
-from tests.kernels.test_native import MOVED, ONE
+from tests.kernels.test_native import MOVED, ONE, start
 from tests.starts.confined import CALLS
 
 pytestmark = [
@@ -21,6 +21,8 @@ pytestmark = [
     ),
 ]
 CONFINED = tests.starts.confined.__file__
+CHOSEN = ONE.replace("kernels.entry_points", "kernels.engine")
+WHY = CHOSEN + "from gossipfl.kernels.toolchain import presence; print(presence.MISSING)"
 HOW = ONE + "from gossipfl.kernels.toolchain import executable; print(len(executable.mapped) > 0)"
 
 
@@ -41,9 +43,17 @@ def confined(program: str, place: Path) -> str:
 
 
 @pytest.mark.long
-def test_kernels_are_compiled_and_run_from_files(tmp_path: Path) -> None:
-    assert confined(HOW, tmp_path) == f"{MOVED} llvmlite numba\nTrue"
+def test_numpy_runs_until_the_cache_is_filled_and_then_kernels_run_from_files(
+    tmp_path: Path,
+) -> None:
+    assert confined(WHY, tmp_path) == f"{MOVED}\n{executable.NO_COMPILING}"
+    start(ONE, NUMBA_CACHE_DIR=str(tmp_path)).communicate()
+    assert confined(WHY, tmp_path) == MOVED
     assert confined(HOW, tmp_path) == f"{MOVED}\nTrue"
+
+    with pytest.raises(subprocess.CalledProcessError) as failed:
+        confined(ONE.replace("advance", "difference"), tmp_path)
+    assert executable.NO_COMPILING in failed.value.stderr
 
 
 def test_code_is_mapped_from_disk_if_memory_files_are_not_available(

@@ -27,6 +27,10 @@ NO_CODE = (
     "this service denies executable memory (MemoryDenyWriteExecute), and no executable file can be "
     "mapped instead"
 )
+NO_COMPILING = (
+    "Numba cannot compile in a service that denies executable memory (MemoryDenyWriteExecute): "
+    "install a wheel with machine code, or start the node once without that restriction"
+)
 declined: list[str] = []
 """Why this process uses no compiled code, see `decline`."""
 mapped: list[int] = []

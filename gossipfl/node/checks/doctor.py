@@ -147,6 +147,8 @@ def check_kernels() -> Finding:
                 "allow the system call memfd_create, or set NUMBA_CACHE_DIR to a folder that is "
                 "not mounted noexec: training is slow without compiled code"
             )
+        if presence.MISSING == executable.NO_COMPILING:
+            remedy = "training is slow until then"
         if presence.MISSING == presence.DECLINED:
             remedy = "unset it: training is slow without compiled code"
         return Finding("kernels", "warning", f"NumPy instead of Numba: {presence.MISSING}", remedy)
