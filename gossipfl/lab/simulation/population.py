@@ -330,16 +330,3 @@ class Population:
                     break
         self._agreed = moments.entries()
         return moments.scale()
-
-
-def populate(
-    manifest: Manifest,
-    rows: Rows,
-    spec: str,
-    nodes: int,
-    seed: int,
-    own_validation: float = 0.0,
-    threat: Threat = NO_THREAT,
-) -> list[Member]:
-    """All members of a `Population`. Those of a private cluster can begin their steps."""
-    return Population(manifest, rows, spec, nodes, seed, own_validation, threat).members()

@@ -11,7 +11,7 @@ from gossipfl.lab.simulation.churn import Presence
 from gossipfl.lab.simulation.engine import Engine
 from gossipfl.lab.simulation.experiment import Experiment
 from gossipfl.lab.simulation.network import Conditions, Network
-from gossipfl.lab.simulation.population import Rows, populate, split_rows
+from gossipfl.lab.simulation.population import Population, Rows, split_rows
 from gossipfl.lab.simulation.views import Views
 from gossipfl.lab.simulation.world import World
 from gossipfl.learning.models.sequential import perceptron
@@ -57,7 +57,7 @@ def make_world(
         views=Views(graph, nodes, engine, renew_s=float(graph.period(nodes) != 1)),
         spec=model.model(),
         initial=model.initial(),
-        members=populate(model, data or rows(), "dirichlet:0.5", nodes, 1),
+        members=Population(model, data or rows(), "dirichlet:0.5", nodes, 1).members(),
         intervals_s=[1.0] * nodes,
         seed=1,
     )

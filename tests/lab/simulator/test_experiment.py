@@ -10,7 +10,7 @@ from gossipfl.errors import ConfigError, DataError
 from gossipfl.lab.simulation.churn import OnOff, Trace
 from gossipfl.lab.simulation.experiment import run
 from gossipfl.lab.simulation.network import Conditions
-from gossipfl.lab.simulation.population import populate, split_rows
+from gossipfl.lab.simulation.population import Population, split_rows
 from tests.lab.simulator.task import clouds, experiment, manifest, rows
 
 HARSH = {
@@ -89,13 +89,15 @@ def test_each_training_row_has_one_node_and_validation_rows_have_none():
         [split.train.features, split.validation.features, split.test.features]
     )
     assert len(np.unique(everything, axis=0)) == len(np.unique(data.features, axis=0))
-    members = populate(manifest(), split, "dirichlet:0.5", 8, seed=1)
+    members = Population(manifest(), split, "dirichlet:0.5", 8, seed=1).members()
     assert sum(member.learner.samples for member in members) == len(split.train)
 
 
 def test_nodes_can_have_different_sensors():
     model = manifest(standardise="none")
-    same, skewed = (populate(model, rows(), spec, 4, seed=1) for spec in ("iid", "feature:1"))
+    same, skewed = (
+        Population(model, rows(), spec, 4, seed=1).members() for spec in ("iid", "feature:1")
+    )
     zeros = np.zeros_like(model.initial())
     for ours, theirs in zip(same, skewed, strict=True):
         losses = [member.learner.fit(model.initial(), zeros).loss for member in (ours, theirs)]

@@ -34,7 +34,7 @@ from gossipfl.data.datasets.partition import share_rows
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.experiment import Experiment, start_objects
-from gossipfl.lab.simulation.population import Rows, populate
+from gossipfl.lab.simulation.population import Population, Rows
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.trainer.execution import forward
 from gossipfl.protocol.compression.delta import Delta
@@ -143,7 +143,7 @@ def with_odd_rows(
     numbers = np.arange(len(right), dtype=np.float32).reshape(-1, 1)
     places = rows.train.with_features(numbers, ("place",))
     parts = share_rows(experiment.partition, places, None, nodes, 1, stream(seed, "partition"))
-    members = populate(manifest, rows, experiment.partition, nodes, seed)
+    members = Population(manifest, rows, experiment.partition, nodes, seed).members()
     outside = prepare(manifest.input_basis(), rows.test, members[0].scale)
     features = np.concatenate([*(each.rows.features for each in members), outside.features])
     targets = np.concatenate(
@@ -212,7 +212,7 @@ def invert(manifest: Manifest, rows: Rows, nodes: int, rounds: int, seed: int) -
     manifest: of a linear model.
     """
     few = attrs.evolve(rows, train=rows.train.take(np.arange(nodes * ROWS)))
-    members = populate(manifest, few, "iid", nodes, seed)
+    members = Population(manifest, few, "iid", nodes, seed).members()
     outside = prepare(manifest.input_basis(), rows.test, members[0].scale)
     experiment = Experiment(
         manifest=manifest, nodes=nodes, rounds=rounds, evaluate_every=rounds, seed=seed
