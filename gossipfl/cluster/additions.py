@@ -60,8 +60,7 @@ def seal_additions(additions: Additions, reader: bytes) -> bytes:
         offer = encode_offer(Outline(columns=additions.columns[:most]), COLUMN_BYTES_MAX)
         texts = {name: own[:most] for name, own in [*additions.texts.items()][:most]}
         ranges = dict([*additions.ranges.items()][:most])
-        # The last field tells release 0.11 that this device asks its owner about similar names.
-        packed = msgpack.packb((classes, offer, additions.lacking[:most], texts, ranges, True))
+        packed = msgpack.packb((classes, offer, additions.lacking[:most], texts, ranges))
         sealed = bytes(SealedBox(PublicKey(reader)).encrypt(packed))
         if len(sealed) <= SEALED_MAX or not most:
             return sealed

@@ -125,7 +125,7 @@ def has_learnt(status):
 
 
 @pytest.mark.long
-def test_a_node_of_release_0_6_is_told_to_upgrade(tmp_path, monkeypatch):
+def test_a_node_of_release_0_6_cannot_link(tmp_path, monkeypatch):
     release = tmp_path / "release"
     extract_release(release, SIXTH)
     with fifth.opened(tmp_path) as folder, fifth.resumed(folder, "stall") as stored:
@@ -136,6 +136,6 @@ def test_a_node_of_release_0_6_is_told_to_upgrade(tmp_path, monkeypatch):
         node += *LOCAL, "--peer", first_event(stored, "node.ready")["address"]
         monkeypatch.setenv("NUMBA_DISABLE_JIT", "1")  # it would compile its kernels
         with running(release, *node) as old:
-            assert first_event(old, "link.down")["reason"].endswith("upgrade gossipfl on old")
-        assert first_event(stored, "peer.outdated")["peer"] == "old"
-        assert "link.up" not in {event["event"] for event in stored.events()}
+            assert "an invalid Hello" in first_event(old, "link.failed")["reason"]
+        assert "link.up" not in {event["event"] for event in old.events()}
+        assert "exchange.first" not in {event["event"] for event in stored.events()}

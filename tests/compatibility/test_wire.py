@@ -38,7 +38,7 @@ from gossipfl.protocol.wire.definitions import (
     Offer,
     OfferWanted,
 )
-from gossipfl.protocol.wire.generation import is_tagged, serves_chip
+from gossipfl.protocol.wire.generation import marked_instance, serves_chip
 from gossipfl.protocol.wire.groups import (
     CONTINUAL,
     GroupBegin,
@@ -96,7 +96,7 @@ NOW_S = 1_798_000_000.0
 FRAMES = [
     (
         Hello(bytes(range(16)), "0123456789abcdef", 7411, 3, 1),
-        "1095c410000102030405060708090a0b0c0d0e0fb030313233343536373839616263646566cd1cf30301",
+        "1096c410000102030405060708090a0b0c0d0e0fb030313233343536373839616263646566cd1cf3030101",
     ),
     (Refusal("another manifest"), "1191b0616e6f74686572206d616e6966657374"),
     (Request(1, b"ab", 130, None, b"payload"), "129501c4026162cc82c0c4077061796c6f6164"),
@@ -363,7 +363,8 @@ def test_the_sums_behind_a_groups_summaries_have_the_same_bytes():
 
 def test_the_tag_in_an_instance_id_is_recognised():
     key = bytes(range(32))
-    assert is_tagged(RELEASED["instance of a node"], key)
+    instance = RELEASED["instance of a node"]
+    assert marked_instance(bytes.fromhex(instance), key) == instance
     assert not serves_chip(RELEASED["instance of a node"], key)
     assert serves_chip(RELEASED["instance of a chip"], key)
 

@@ -325,12 +325,6 @@ SENTENCES: Final[dict[str, Sentence]] = {
         is_problem=True,
         expected="is revoked",
     ),
-    "peer.outdated": _problem(
-        "{peer} was refused: it runs a release of gossipfl before {needed}.",
-        "Upgrade gossipfl on {peer}, and restart its node.",
-        about=_PEER,
-        solved_by=("link.up", "link.revoked"),
-    ),
     "exchange.first": Sentence("The node exchanged its model with others, first with {peer}."),
     "exchange.failed": Sentence("An exchange with {peer} failed: {reason}.", about=_PEER),
     "exchange.refused": _problem(

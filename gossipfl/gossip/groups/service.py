@@ -9,7 +9,7 @@ import trio
 
 from gossipfl.cluster.groups import Groups, keys_of, step_size_of, terms_of
 from gossipfl.common.arrays import Vector
-from gossipfl.errors import Untrusted
+from gossipfl.errors import RemoteProtocolError, Untrusted
 from gossipfl.fleet.groups import GroupStatus, explain_group, explain_status
 from gossipfl.gossip.groups.roles import Delay, Roles
 from gossipfl.gossip.links.mesh import Neighbour
@@ -88,7 +88,6 @@ class GroupService:
         assert manifest is not None
         self._context = context
         self._mesh = peers.mesh
-        self._outdated = peers.handshakes.outdated
         self._track = track
         self._replica = replica
         self.terms = terms_of(manifest)
@@ -257,7 +256,7 @@ class GroupService:
         elif seat is None:
             return
         elif self.terms.shows_old_release(message):
-            raise self._outdated.add(neighbour.link.identity, neighbour.hello)
+            raise RemoteProtocolError("knows neither idle seats nor summaries")
         elif isinstance(message, GroupBegin | GroupSum):
             self.calls[seat] = message
         elif self.round.host is not None:

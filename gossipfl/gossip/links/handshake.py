@@ -14,7 +14,6 @@ from gossipfl.errors import (
     Unreachable,
     Untrusted,
 )
-from gossipfl.gossip.links.outdated import Outdated, OutdatedPeers
 from gossipfl.gossip.links.parting import end_refused, find_refusal, refuse
 from gossipfl.protocol.invitations.knock import is_knock
 from gossipfl.protocol.membership.records import Id, id_of
@@ -36,7 +35,6 @@ class Handshakes:
     """What happens on a link before its first message.
 
     port: where peers can dial this node; 0 before it listens, and on transports without ports.
-    outdated: the members that are refused because of their release.
     """
 
     def __init__(
@@ -44,7 +42,6 @@ class Handshakes:
     ) -> None:
         """on_knock: serves the link of an invited device, after its first frame."""
         self.port = 0
-        self.outdated = OutdatedPeers(context)
         self._on_knock = on_knock
         self._context = context
 
@@ -68,8 +65,6 @@ class Handshakes:
         try:
             async with link:
                 yield
-        except Outdated:
-            pass  # it is reported only once
         except (PeerError, trio.TooSlowError) as error:
             # A peer dials several of our addresses at once and hangs up on all but one.
             is_silent = isinstance(error, Unreachable) and not link.traffic.received_frames
@@ -115,8 +110,6 @@ class Handshakes:
                 await refuse(self._context, secure, refusal)
             theirs = await self._receive_hello(secure)
         credentials.check_current(secure.identity)
-        if self.outdated.includes(secure.identity, theirs):
-            await refuse(self._context, secure, self.outdated.add(secure.identity, theirs))
         return secure, theirs
 
     def _wish_for(self, link: SecureLink[Certificate], wish: Wish) -> Wish:

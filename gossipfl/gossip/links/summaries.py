@@ -30,7 +30,6 @@ from gossipfl.protocol.gossip.summaries import (
 )
 from gossipfl.protocol.wire.definitions import JobFrame
 from gossipfl.protocol.wire.messages import (
-    REQUESTS_MOMENTS,
     KnownMoments,
     MomentsUpdate,
     MomentsWanted,
@@ -185,7 +184,7 @@ class SummarySharing:
             return
         match message := decode(frame):
             case KnownMoments():
-                self._spreading.note_announced(link.contact, (REQUESTS_MOMENTS, *message.digests))
+                self._spreading.note_announced(link.contact, message.digests)
             case MomentsWanted():
                 for update in self._spreading.serve(link.contact, message):
                     link.requested += update.entries

@@ -12,7 +12,6 @@ from attrs import Factory, define
 
 from gossipfl.protocol.wire.messages import (
     MOMENTS_MAX,
-    REQUESTS_MOMENTS,
     KnownMoments,
     MomentsUpdate,
     MomentsWanted,
@@ -28,6 +27,8 @@ ANSWER_MAX_S: Final = 10.0
 TRIES_MAX: Final = 3
 # Number of times that a dropped entry is fetched again. One link serves it only TRIES_MAX times.
 RETURNS_MAX: Final = 16
+# Release 0.12 begins its first announcement with this.
+_NO_DIGEST: Final = b"requests"
 
 SpreadMessage = KnownMoments | MomentsUpdate | MomentsWanted
 # A message, with the place of its receiver among all present neighbours.
@@ -97,7 +98,7 @@ class Spreading[E: Spreadable]:
         contact.offered.update(dict.fromkeys(digests, TRIES_MAX))
         if contact.has_announced:
             self._note_known(contact, digests)
-        return KnownMoments((REQUESTS_MOMENTS, *digests))
+        return KnownMoments(digests)
 
     def note_announced(self, contact: Contact, digests: tuple[bytes, ...]) -> bool:
         """Note an announcement. Returns whether it has entries to request."""
@@ -107,7 +108,7 @@ class Spreading[E: Spreadable]:
         self._note_known(contact, digests)
         self._note_seen(self._set.digests())
         unknown = [
-            digest for digest in digests if digest not in self._seen and digest != REQUESTS_MOMENTS
+            digest for digest in digests if digest not in self._seen and digest != _NO_DIGEST
         ]
         # It can drop an entry and ask for it later, also one that it had from another node.
         contact.offered = dict.fromkeys(digests, 1) | contact.offered

@@ -1,8 +1,7 @@
 """Makes and reads the instance id of a node: three random bytes, a tag and a fixed mark.
 
-Release 0.11 sends most kinds of messages only to nodes with such an id. Nodes before release 0.7
-lack the tag, and are refused. The tag depends on the node's key, so that ids stay distinct. Its
-last bit shows whether the node serves a microcontroller.
+Release 0.12 refuses a node without such an id. The tag depends on the node's key, so that ids stay
+distinct. Its last bit shows whether the node serves a microcontroller.
 """
 
 import hashlib
@@ -19,12 +18,6 @@ def marked_instance(random: bytes, public_key: bytes, *, is_chip: bool = False) 
     digest = hashlib.blake2b(start + public_key, digest_size=_TAG_BYTES).digest()
     tag = digest[:-1] + bytes([digest[-1] & 0xFE | is_chip])
     return (start + tag + _MARK).hex()
-
-
-def is_tagged(instance: str, public_key: bytes) -> bool:
-    """Whether the node runs release 0.7 or later. One start in 32,768 of an older one passes."""
-    is_plain = instance == marked_instance(bytes.fromhex(instance), public_key)
-    return is_plain or serves_chip(instance, public_key)
 
 
 def serves_chip(instance: str, public_key: bytes) -> bool:

@@ -62,9 +62,6 @@ RECORD_MAX: Final = 1024
 OBITUARY_MAX: Final = 128
 AGE_MAX_S: Final = 2**24 - 1
 MOMENTS_MAX: Final = 64
-# Among the digests of the first `KnownMoments` on a link. Without it, a node of release 0.11 would
-# send all its entries, and would not wait for `MomentsWanted`.
-REQUESTS_MOMENTS: Final = b"requests"
 VITALS_MAX: Final = 512
 CERTIFICATE_MAX: Final = 512
 FRAGMENTS_MAX: Final = 1068
@@ -92,7 +89,7 @@ class Hello:
     revocations: version of the newest revocation list.
     wish: see `Wish`. Only that of the node that opened the connection counts.
     protocol: rises with each release that needs its peers to know which messages it takes.
-        FIRST_PROTOCOL is not sent, because release 0.11 refuses a hello with a sixth field.
+        Release 0.12 omits it. Earlier releases refuse a hello that has it.
         Fields that later releases append are ignored.
     """
 
@@ -231,7 +228,7 @@ class Members:
 
 @frozen
 class KnownMoments:
-    """Digests of the input statistics that the sender has, and `REQUESTS_MOMENTS`."""
+    """Digests of the input statistics that the sender has."""
 
     digests: tuple[bytes, ...] = field(validator=tuple_of(octets(8, 8), MOMENTS_MAX))
 
@@ -386,8 +383,6 @@ def encode(message: Message) -> bytes:
     """
     kind: type = type(message)
     values = _reader_of(kind)(message)
-    if isinstance(message, Hello) and message.protocol == FIRST_PROTOCOL:
-        values = values[:-1]
     frame: bytes = _HEADS[kind] + _pack(values)
     if len(frame) > USUAL_FRAME_MAX and (len(frame) > FRAME_MAX or kind not in _WITH_PAYLOAD):
         raise LocalProtocolError(f"a {kind.__name__} of {len(frame)} bytes is too long")

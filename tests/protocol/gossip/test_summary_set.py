@@ -18,7 +18,7 @@ from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.protocol.security.revocations import RevocationList
-from gossipfl.protocol.wire.messages import MOMENTS_MAX, REQUESTS_MOMENTS
+from gossipfl.protocol.wire.messages import MOMENTS_MAX
 from gossipfl.runtime.credentials import DeviceCredentials
 
 AUTHORITY = Authority.from_seed(bytes(32))
@@ -117,6 +117,6 @@ def test_a_dropped_entry_is_not_requested_again():
     summaries = set_of(*map(sign, range(1, 1 + ENTRIES_MAX)))
     spreading = Spreading(summaries)
     extra = summaries.decode(sign(50))
-    assert spreading.note_announced(Contact(), (REQUESTS_MOMENTS, extra.digest()))
+    assert spreading.note_announced(Contact(), (b"requests", extra.digest()))
     assert not spreading.add(Contact(), [extra.signed])
-    assert not spreading.note_announced(Contact(), (REQUESTS_MOMENTS, extra.digest()))
+    assert not spreading.note_announced(Contact(), (b"requests", extra.digest()))
