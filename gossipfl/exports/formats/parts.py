@@ -213,10 +213,10 @@ def description(model: TrainedModel) -> str:
     alike = ("schema", "standardise", "basis", "layers", "shape", "loss", "quantise")
     plain = Manifest(cluster="imported", **{name: getattr(manifest, name) for name in alike})
     singles = model.parameters[is_single(manifest.model())].astype("<f4").tobytes()
-    state = [] if model.state is None else [model.state.encode()]
-    if model.experience is not None:
-        state = [state[0] if state else b"", model.experience.for_exports().encode()]
-    return json.dumps(base64.b64encode(msgpack.packb([plain.body, singles, *state])).decode())
+    state = b"" if model.state is None else model.state.encode()
+    experience = b"" if model.experience is None else model.experience.for_exports().encode()
+    fields = plain.body, singles, state, experience, model.known.input_codes
+    return json.dumps(base64.b64encode(msgpack.packb(fields)).decode())
 
 
 def answer_of(model: UsableModel) -> str:

@@ -20,6 +20,7 @@ from gossipfl.answers.measured.experience import decode_experience
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest, decode_manifest
 from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.transforms.statistics import REACH, Scale
 from gossipfl.errors import ConfigError, GossipFLError
@@ -73,12 +74,14 @@ def _read(
     write: Callable[[UsableModel, bool], bytes],
 ) -> TrainedModel | None:
     try:
-        body, packed, *more = msgpack.unpackb(base64.b64decode(json.loads(text)))
+        fields = msgpack.unpackb(base64.b64decode(json.loads(text)), use_list=False)
+        body, packed, state, experience, codes, *_ = *fields, (), (), ()  # older files have fewer
         manifest = decode_manifest(body)
         if not isinstance(manifest, Manifest):
             return None
-        state = task_of(manifest.schema).decode_state(more[0]) if more and more[0] else None
-        experience = decode_experience(more[1], manifest.schema) if more[1:] else None
+        state = task_of(manifest.schema).decode_state(state) if state else None
+        experience = decode_experience(experience, manifest.schema) if experience else None
+        known = KnownFormat(input_codes=tuple((str(name), float(code)) for name, code in codes))
         # The parameters of tensors with one entry come from the description.
         is_given = is_single(manifest.model())
         singles = np.frombuffer(packed, "<f4").reshape(is_given.sum())
@@ -90,7 +93,9 @@ def _read(
 
     def model_of(parameters: Float32Array) -> TrainedModel:
         parameters[is_given] = singles
-        return TrainedModel(manifest, parameters, scale, state=state, experience=experience)
+        return TrainedModel(
+            manifest, parameters, scale, state=state, experience=experience, known=known
+        )
 
     def probe(fraction: float) -> Constants:
         model = model_of(np.arange(len(is_given), dtype=np.float32) + fraction)

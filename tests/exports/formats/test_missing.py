@@ -164,13 +164,16 @@ def test_the_codes_of_a_model_are_missing_in_its_predictions(boiler, tmp_path):
         assert np.ravel([boiler.predict(row) for row in rows]) == expected
 
 
-def test_the_codes_of_an_npz_file_outlast_loading_saving_and_exporting(boiler, tmp_path):
-    boiler.export(tmp_path / "first.npz")
-    gossipfl.load(tmp_path / "first.npz").save(tmp_path / "saved.model")
+@pytest.mark.parametrize("first", ["first.npz", "first.onnx"])
+def test_the_codes_of_an_export_outlast_loading_saving_and_exporting(boiler, tmp_path, first):
+    if first.endswith("onnx"):
+        pytest.importorskip("onnx")
+    boiler.export(tmp_path / first)
+    gossipfl.load(tmp_path / first).save(tmp_path / "saved.model")
     gossipfl.load(tmp_path / "saved.model").export(tmp_path / "second.npz")
     header = ",".join(boiler.trained.manifest.schema.row_columns)
     np.savetxt(tmp_path / "new.csv", CODED, "%.3f", ",", header=header, comments="")
-    for name in ("first.npz", "saved.model", "second.npz"):
+    for name in (first, "saved.model", "second.npz"):
         model = gossipfl.load(tmp_path / name)
         expected = pytest.approx(model.predict(BLANK), rel=1e-5)
         assert model.predict(CODED) == expected
