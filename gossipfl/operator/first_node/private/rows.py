@@ -6,6 +6,7 @@ from enum import IntEnum
 
 import numpy as np
 from attrs import evolve, frozen
+from numpy.typing import NDArray
 
 from gossipfl.cluster.privacy.repeated_rows import find_repetitions
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
@@ -36,13 +37,13 @@ class Form(IntEnum):
 class Cells:
     """One column. Only its name and its unit are public.
 
-    forms: i64[n].  numbers: f64[n], with NaN for all other cells.
+    forms: integers [n].  numbers: f64[n], with NaN for all other cells.
     texts: of each cell, or "". Empty unless they may become classes or categories.
     """
 
     name: str
     unit: str
-    forms: IndexArray
+    forms: NDArray[np.signedinteger]
     numbers: Float64Array
     texts: Sequence[str] = ()
 
@@ -56,6 +57,8 @@ class Cells:
         return np.isin(self.forms, forms)
 
     def take(self, kept: Mask) -> Cells:
+        if kept.all():  # a copy of a long log would not fit a small board
+            return self
         texts = [text for text, is_kept in zip(self.texts, kept, strict=False) if is_kept]
         return evolve(self, forms=self.forms[kept], numbers=self.numbers[kept], texts=texts)
 
@@ -93,7 +96,9 @@ def cells_of(column: Column, *, has_texts: bool) -> Cells:
     if has_texts:
         labels, places = labels_of(column)
         texts = [labels[place] if place >= 0 else "" for place in places]
-    return Cells(column.name, stated_unit(column.measured_in), forms, numbers, texts)
+    return Cells(
+        column.name, stated_unit(column.measured_in), forms.astype(np.int8), numbers, texts
+    )
 
 
 def _forms_of_numbers(numbers: Float64Array) -> IndexArray:
