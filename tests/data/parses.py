@@ -4,7 +4,7 @@ from gossipfl.data.readers.text.builder import Builder
 
 
 def count_parsed(monkeypatch):
-    """A list that gets the number of rows of each pass over a text that has not only numbers."""
+    """A list that gets the number of rows of each pass over a text."""
     counts = []
     finish = Builder.finish
 

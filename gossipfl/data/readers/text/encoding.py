@@ -26,7 +26,6 @@ class TextFile:
     size: in bytes. Bytes after them are ignored.
     quoted: whether it contains quotes, within which separators and line ends are text.
     ended: whether the last line has a line end. If not, it can be incomplete.
-    lines: number of line ends, or 0 if they were not counted.
     doubt: a remark for the user about the encoding, or "".
     """
 
@@ -35,7 +34,6 @@ class TextFile:
     encoding: str
     quoted: bool
     ended: bool
-    lines: int = 0
     doubt: str = ""
 
     def open(self) -> TextIO:
@@ -87,12 +85,10 @@ def scan_file(path: Path, encoding: str | None = None, size: int | None = None) 
     is_damaged = False
     quoted = False
     last = b""
-    lines = 0
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     for chunk in _chunks(path, size):
         quoted = quoted or b'"' in chunk
         last = chunk
-        lines = lines + chunk.count(b"\n")
         guessed = guessed or narrow_encoding(chunk)
         if guessed == "utf-8":
             is_damaged = is_damaged or "\ufffd" in decoder.decode(chunk)
@@ -102,7 +98,7 @@ def scan_file(path: Path, encoding: str | None = None, size: int | None = None) 
         doubt = f"not UTF-8 text, so it is read as {WINDOWS}; --encoding sets another encoding"
     elif encoding is None and is_damaged:
         doubt = "some bytes are no UTF-8 text"
-    return TextFile(path, size, encoding or guessed or "utf-8", quoted, ended, lines, doubt)
+    return TextFile(path, size, encoding or guessed or "utf-8", quoted, ended, doubt)
 
 
 class LineLimit:

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Final
 
 import attrs
-import numpy as np
 
 from gossipfl.common.arrays import IndexArray
 from gossipfl.data.cells.numbers import OTHER_MARK, could_group, is_grouped, unsure_mark
@@ -34,7 +33,6 @@ from gossipfl.data.readers.text.layout import HEAD_LINES, Layout, head_lines, sp
 from gossipfl.data.readers.text.messages import MessageReader, find_messages
 from gossipfl.data.readers.text.monitor import MonitorRows, find_monitor_rows
 from gossipfl.data.readers.text.objects import read_objects
-from gossipfl.data.readers.text.plain import read_plain
 from gossipfl.data.readers.text.preamble import stated_rate
 from gossipfl.data.readers.text.precedents import open_orders, other_orders, shown_format
 from gossipfl.data.readers.text.record_blocks import NewName, add_objects, add_records
@@ -473,12 +471,6 @@ def _read(
 def _parse(text: _Text, reader: LineReader, wanted: Sequence[Wanted]) -> Parsed:
     reader = attrs.evolve(reader, wanted=wanted)
     file = text.file
-    layout = reader.layout
-    is_simple = text.records is None and not layout.where
-    plain = read_plain(file, layout, reader.wanted) if is_simple else None
-    if plain is not None:
-        next_line = layout.first + len(plain[0])
-        return Parsed(plain, np.arange(layout.first, next_line), (), next_line)
     with file.open() as handle:
         return reader.parse(
             handle,
