@@ -81,6 +81,7 @@ class Connection:
         self._http = _new_parser()
         self._patience = trio.CancelScope()  # one for each request would slow calls by a tenth
         self._unparsed = b""
+        self._wants_body = True  # of the answer, also if it refuses the request
         # A program repeats the head of its calls. To parse that takes longer than a prediction.
         self._accepted: dict[bytes, Request] = {}
         self.waits_since_s: float | None = trio.current_time()
@@ -99,6 +100,7 @@ class Connection:
         """Returns whether the connection can carry another request."""
         self.waits_since_s = trio.current_time()
         self.answered = None
+        self._wants_body = True
         try:
             self._patience.deadline = self.waits_since_s + REQUEST_S
             request = await self._receive()
@@ -116,15 +118,15 @@ class Connection:
         self.answered = request
         answer = await self._handler(request)
         if isinstance(answer, Response) and self._http.their_state is h11.DONE:
-            body = b"" if request.method == "HEAD" else answer.body
+            body = answer.body if self._wants_body else b""
             head = _written_head(answer.status, answer.kind, answer.headers, len(answer.body))
             if rest := self._write_at_once(head + body):
                 await self._write(rest)
             return True
         if isinstance(answer, Response):
-            await self._respond(answer, has_body=request.method != "HEAD")
+            await self._respond(answer)
         else:
-            await self._stream_answer(answer, has_body=request.method != "HEAD")
+            await self._stream_answer(answer)
         return bool(self._http.our_state is self._http.their_state is h11.DONE)
 
     async def _receive(self) -> Request | None:
@@ -161,6 +163,7 @@ class Connection:
         head = await self._next_event()
         if not isinstance(head, h11.Request):
             return None  # the browser has closed the connection
+        self._wants_body = head.method != b"HEAD"
         request = _parse(head)
         body = bytearray()
         if refused := await self._refuse(request):
@@ -184,9 +187,9 @@ class Connection:
     async def _read(self) -> bytes:
         return bytes(await self._stream.receive_some(_READ_BYTES))
 
-    async def _respond(self, answer: Response, *, has_body: bool = True) -> None:
+    async def _respond(self, answer: Response) -> None:
         head = _head(answer, ("Content-Length", str(len(answer.body))))
-        body = [h11.Data(data=answer.body)] if has_body else []
+        body = [h11.Data(data=answer.body)] if self._wants_body else []
         await self._send(head, *body, h11.EndOfMessage())
 
     async def _respond_last(self, answer: Response) -> None:
@@ -198,9 +201,9 @@ class Connection:
             while await self._stream.receive_some(_READ_BYTES):
                 pass
 
-    async def _stream_answer(self, answer: Stream, *, has_body: bool) -> None:
+    async def _stream_answer(self, answer: Stream) -> None:
         await self._send(_head(answer))
-        if has_body:
+        if self._wants_body:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._wait_for_end, nursery.cancel_scope)
                 await answer.write(lambda data: self._send(h11.Data(data=data)))
@@ -244,7 +247,8 @@ def _can_repeat(head: bytes, request: Request) -> bool:
     # h11 can also end a head at bare line feeds.
     has_usual_lines = len(head) <= REPEATED_BYTES_MAX and head.count(b"\n") == head.count(b"\r\n")
     has_length = "content-length" in headers and "transfer-encoding" not in headers
-    return request.path in CALLS and has_usual_lines and has_length and "expect" not in headers
+    is_call = request.path in CALLS and request.method != "HEAD"
+    return is_call and has_usual_lines and has_length and "expect" not in headers
 
 
 def _head(answer: Response | Stream, *more: tuple[str, str]) -> h11.Response:

@@ -118,6 +118,17 @@ def test_only_names_of_this_machine_are_accepted(host: str, known: bool) -> None
     assert names_this_machine(host) == known
 
 
+@pytest.mark.parametrize("method", ["HEAD", "CONNECT", "OPTIONS"])
+@pytest.mark.parametrize(
+    "headers",
+    [{"host": "evil.example"}, {"content_length": "999999999"}, {"transfer_encoding": "gzip"}],
+)
+async def test_the_server_outlasts_a_refused_request_of_any_method(method, headers) -> None:
+    async with serving(ROUTES) as (_, port):
+        assert (await ask(port, "/", method, **headers)).status >= 400
+        assert (await ask(port)).status == 200
+
+
 async def test_a_foreign_host_header_is_refused() -> None:
     async with serving(ROUTES) as (_, port):
         assert (await ask(port, host="evil.example")).status == 421
