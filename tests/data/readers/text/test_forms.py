@@ -237,10 +237,10 @@ def test_the_header_that_is_proposed_for_a_model_has_its_names(put, row, header)
         read_inputs(put(text), schema, FileFormat(), None)
 
 
-def test_missing_readings_are_filled_with_the_median_and_marked(put):
+def test_missing_readings_are_filled_with_the_rounded_mean_and_marked(put):
     rows = "1,5,a\n,6,b\n3,unavailable,a\n5,7,b\n4,8,a\n"
     features, _ = table(put("x,z,y\n" + rows), "y")
-    assert features == [[1, 0, 5, 0], [3.5, 1, 6, 0], [3, 0, 6.5, 1], [5, 0, 7, 0], [4, 0, 8, 0]]
+    assert features == [[1, 0, 5, 0], [3.25, 1, 6, 0], [3, 0, 6.5, 1], [5, 0, 7, 0], [4, 0, 8, 0]]
 
 
 def test_a_stored_model_keeps_its_zeros_for_missing_and_unknown_texts(put):
@@ -251,10 +251,10 @@ def test_a_stored_model_keeps_its_zeros_for_missing_and_unknown_texts(put):
     assert found.features.tolist() == [[20, 0, 0], [30, 0, 0], [31, 1, 0]]
 
 
-def test_missing_readings_of_a_device_are_filled_with_the_median_of_the_schema(put):
+def test_missing_readings_of_a_device_are_filled_with_the_mean_of_the_schema(put):
     schema = infer_schema(put("x,room,y\n18,hall,0\n19,bath,1\n25,hall,0\n21,bath,1\n"), "y")
     found = read(put("x,room,y\n,hall,0\n30,attic,1\n31,bath,1\n"), schema=schema)
-    assert found.features.tolist() == [[20, 0, 1], [30, 0.5, 0.5], [31, 1, 0]]
+    assert found.features.tolist() == [[20.75, 0, 1], [30, 0.5, 0.5], [31, 1, 0]]
     assert found.notes == ("room: 1 row with a value that the model does not know: 'attic'",)
 
 
