@@ -12,7 +12,6 @@ from gossipfl.common.arrays import Float64Array
 from gossipfl.common.paths import natural_order
 from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.cleaning.wide import lengthen
-from gossipfl.data.cursors.days import DayReader
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.common_format import with_common_format
 from gossipfl.data.readers.endings import EXPORTS, SUFFIXES
@@ -87,10 +86,8 @@ def load_files(
     """The rows of some files of a folder as they are written. Raises DataError."""
     given = with_common_format(files, selection, evolve(given, is_of_folder=True))
     tables = []
-    days = DayReader(selection)
     for file in files:
-        is_day = is_recorded(file.name) and not given.where
-        tables.append(days.read(file, given) if is_day else load_one(file, selection, given))
+        tables.append(load_one(file, selection, given))
         given = given.after(tables[-1].known)
     has_days = any(is_recorded(file.name) for file in files)
     if not has_days and len({table.names for table in tables}) > 1:

@@ -11,10 +11,10 @@ from attrs import evolve, frozen
 
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cursors.days import DayReader
 from gossipfl.data.cursors.files import Mark, Stamp, data_files
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.recorded import is_recorded
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.sources import load, merged
@@ -76,7 +76,7 @@ class Past:
         self._forget()
 
     def _forget(self) -> None:
-        self._ends, self._days = Ends(), DayReader(_ALL)
+        self._ends = Ends()
         self._stamps: dict[Path, Stamp] = {}
         self._marks: dict[Path, Mark] = {}
         self._spans: dict[Path, tuple[float, float]] = {}  # of the files that were read whole
@@ -224,7 +224,7 @@ class Past:
 
     def _load(self, plan: _Plan, path: Path) -> Table:
         if is_recorded(path.name):  # a day can lack a later sensor
-            return merged(self._days.read(path, plan.given), _ALL, None)[0]
+            return merged(load_one(path, _ALL, plan.given), _ALL, None)[0]
         if plan.builder is None:
             return load(path, _ALL, plan.given, None)[0]
         return plan.builder.load_inputs(path, plan.given)

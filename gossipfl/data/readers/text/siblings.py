@@ -28,7 +28,7 @@ class Sibling:
     """A file whose layout was guessed.
 
     request: all settings on which the guess depends.  heading: the lines above the first row.
-    shapes: its first rows without their digits.
+    shapes: see `_shapes`, of its first rows.
     """
 
     path: Path
@@ -42,7 +42,8 @@ class Sibling:
         """Some rows of a text that begins with these lines, or [] if it is written otherwise."""
         layout = self.layout
         lines = head[len(self.heading) :]
-        if head[: len(self.heading)] != self.heading or not _shapes(lines) <= self.shapes:
+        has_heading = head[: len(self.heading)] == self.heading
+        if not (has_heading and _shapes(lines, layout) <= self.shapes):
             return []
         # Marks of thousands can be in any row.
         step = 1 if given.known.whole else 1 + len(lines) // SAMPLE_ROWS
@@ -72,7 +73,7 @@ def note_sibling(
     if layout.notes or layout.edges or not (layout.is_sure and layout.header):
         return
     heading = head[: layout.first - 1]
-    shapes = _shapes(head[layout.first - 1 :])
+    shapes = _shapes(head[layout.first - 1 :], layout)
     if sum(map(len, [*heading, *shapes])) <= CHARACTERS_MAX:
         sibling = Sibling(
             path=path, request=request, layout=layout, wanted=wanted, heading=heading, shapes=shapes
@@ -80,5 +81,12 @@ def note_sibling(
         _recent.appendleft(sibling)
 
 
-def _shapes(lines: Iterable[str]) -> frozenset[str]:
-    return frozenset("".join(lines).translate(_WITHOUT_NUMBERS).splitlines())
+def _shapes(lines: Iterable[str], layout: Layout) -> frozenset[str]:
+    """Each cell without its digits, after its place and the width of its line.
+
+    Whole lines would hardly recur in a log of many sensors, each with its own gaps.
+    """
+    distinct = set("".join(lines).translate(_WITHOUT_NUMBERS).splitlines())
+    rows = (line.split(layout.separator) for line in distinct)
+    cells = {(place, len(row), cell) for row in rows for place, cell in enumerate(row)}
+    return frozenset(f"{place}/{width} {cell}" for place, width, cell in cells)
