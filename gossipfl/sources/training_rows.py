@@ -5,7 +5,7 @@ import time
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from functools import reduce
+from functools import partial, reduce
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast
 
@@ -270,37 +270,24 @@ def read_machines(
     is_early: bool = False,
 ) -> dict[str, TrainingRows]:
     """`read_rows` for each machine. They share the limits, and one that fails stops no other."""
+    read = partial(
+        read_rows, seed=seed, privacy=privacy, folder=folder, is_local=is_local, is_early=is_early
+    )
     if ONLY in sources:
-        only = read_rows(
+        only = read(
             sources[ONLY],
             config,
-            seed,
-            observer,
-            privacy,
+            observer=observer,
             may_wait=may_wait,
             may_fail=may_fail,
             has_former_split=has_former_split,
-            folder=folder,
-            is_local=is_local,
-            is_early=is_early,
         )
         return {ONLY: only}
     rows_max = max(1, config.rows_max // len(sources))
     found = {}
     for name, source in sources.items():
         own = evolve(config.machines[name], rows_max=rows_max)
-        reporter = observer.adding(machine=name)
-        found[name] = read_rows(
-            source,
-            own,
-            seed,
-            reporter,
-            privacy,
-            folder=folder,
-            machine=name,
-            is_local=is_local,
-            is_early=is_early,
-        )
+        found[name] = read(source, own, observer=observer.adding(machine=name), machine=name)
     if not may_fail and not any(each.readings.seen for each in found.values()):
         for error in (error for each in found.values() for error in each.failures):
             if not (may_wait and isinstance(error, TooFewRows)):
