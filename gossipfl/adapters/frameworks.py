@@ -18,7 +18,7 @@ from gossipfl.adapters.project import find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
 from gossipfl.adapters.sklearn import EstimatorModel
 from gossipfl.adapters.torch import ModuleModel
-from gossipfl.cluster.arrays import ArraySpec, Layout, describe
+from gossipfl.cluster.arrays import Layout
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import ConfigError, TrainingFailed
 
@@ -90,13 +90,6 @@ def open_model(framework: str, found: Any, layout: Layout, context: NodeContext)
 def _make_task(framework: str, found: Any, context: NodeContext) -> EstimatorModel | ModuleModel:
     task = make(found, context)
     return EstimatorModel(task) if framework == "sklearn" else ModuleModel(task)
-
-
-def find_arrays(
-    framework: str, source: str, arrays: str | None, context: NodeContext
-) -> tuple[ArraySpec, ...]:
-    """Descriptions of the arrays that the app `source` trains. See `find_named`."""
-    return describe(find_named(framework, source, arrays, context))
 
 
 def find_named(

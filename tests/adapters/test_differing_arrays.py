@@ -4,9 +4,10 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import find_arrays, make_learner
+from gossipfl.adapters.frameworks import make_learner
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import TrainingFailed
+from tests.adapters.found_arrays import find_arrays
 
 APP = f"{__name__}:Client"
 

@@ -5,7 +5,7 @@ import pytest
 import trio
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import find_arrays, make_learner
+from gossipfl.adapters.frameworks import make_learner
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.fleet.vitals import Trouble
 from gossipfl.learning.divergence import USELESS, has_collapsed, has_lost_all, is_useless
@@ -15,6 +15,7 @@ from gossipfl.protocol.gossip.health import AppHealth
 from gossipfl.protocol.gossip.link import Side
 from gossipfl.protocol.gossip.replica import Replica
 from tests.adapters.examples.epochs_app import LAW, fedavg_loss, loss_of
+from tests.adapters.found_arrays import find_arrays
 from tests.simulation.cluster import Cluster
 from tests.simulation.device import Device
 

@@ -4,9 +4,10 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import find_arrays, make_learner
+from gossipfl.adapters.frameworks import make_learner
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import ConfigError, TrainingFailed
+from tests.adapters.found_arrays import find_arrays
 
 CONTEXT = NodeContext(7, {"partition-id": 0, "num-partitions": 2}, {"lr": 0.1})
 

@@ -13,11 +13,12 @@ import pytest
 import trio
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import find_arrays, make_learner
+from gossipfl.adapters.frameworks import make_learner
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.lab.swarm.evaluation import View
 from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.topologies.complete import Complete
+from tests.adapters.found_arrays import find_arrays
 from tests.simulation.cluster import Cluster, SteadyCluster
 
 NODES = 3

@@ -19,8 +19,9 @@ import pytest
 import trio
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import find_arrays, make_learner
+from gossipfl.adapters.frameworks import make_learner
 from gossipfl.cluster.foreign import ForeignManifest
+from tests.adapters.found_arrays import find_arrays
 from tests.simulation.cluster import SteadyCluster
 
 QUICKSTARTS: Final = Path(sys.prefix) / "quickstarts"
