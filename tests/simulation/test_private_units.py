@@ -25,9 +25,10 @@ def write(path, factor):
 
 
 @pytest.mark.parametrize(
-    ("per", "factor", "has_log"), [("row", 1000, True), ("row", 0.001, False), ("day", 1000, True)]
+    ("per", "factor", "has_log"),
+    [("row", 1000, True), ("row", 1000, False), ("row", 0.001, True), ("day", 1000, True)],
 )
-async def test_targets_in_another_unit_are_blank(
+async def test_another_unit_raises_a_question_and_far_targets_are_blank(
     cluster, autojump_clock, monkeypatch, per, factor, has_log
 ):
     batches = {}
@@ -52,7 +53,8 @@ async def test_targets_in_another_unit_are_blank(
         # Blank days do not count, but blank rows make a batch like any others.
         stepping = first if per == "day" else second
         await until(lambda: stepping.status()["privacy"]["steps"] > 2, within_s=90)
-        assert batches.get(second.agent.jobs[0].training.private) is None
+        is_blank = batches.get(second.agent.jobs[0].training.private) is None
+        assert is_blank == (factor > 1), "a small value can be standby"
         assert len(batches[first.agent.jobs[0].training.private]) > 300
         (problem,) = second.agent.context.concerns.of("")
         assert "instead of" in problem.problem

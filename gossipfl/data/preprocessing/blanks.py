@@ -19,26 +19,16 @@ from gossipfl.data.schema import Schema
 # that seldom runs, the noised scale is too narrow for the highest values, and the second applies.
 FAR: Final = 10.0
 FAR_IF_SKEWED: Final = 100.0
-# A target is in a unit that is too large if this multiple of it is within the usual deviations.
-KILO: Final = 1000.0
-USUAL: Final = 3.0
-# The mean divided by the deviation, for a machine that runs 70 % of the time. Values that are
-# spread evenly from 0 on have 1.7.
-BUSY: Final = 1.5
 
 
 def are_far(values: NDArray[Any], scale: Sequence[tuple[float, float]]) -> Mask:
     """bool[n]: the targets [n, k] that are far outside the public scale, as in another unit.
 
-    Each row decides only about itself. 0 is the same in any unit. No value is too small if the
-    scale can be that of a machine that is often on standby.
+    Each row decides only about itself. So a small value near the scale stays: it can be standby.
     """
     mean, deviation = np.transpose(scale)
-    is_skewed = deviation > np.abs(mean)
-    is_beyond = np.abs(values - mean) > np.where(is_skewed, FAR_IF_SKEWED, FAR) * deviation
-    is_tiny = (np.abs(values) < (np.abs(mean) + USUAL * deviation) / KILO) & (values != 0)
-    is_tiny &= np.abs(mean) > BUSY * deviation
-    return np.asarray((is_beyond | is_tiny).any(axis=1))
+    limit = np.where(deviation > np.abs(mean), FAR_IF_SKEWED, FAR) * deviation
+    return np.asarray((np.abs(values - mean) > limit).any(axis=1))
 
 
 def with_far_blank(rows: Dataset, schema: Schema) -> Dataset:

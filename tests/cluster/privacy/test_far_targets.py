@@ -16,7 +16,7 @@ TARGETS = {
     "longer tail": lambda rng: rng.lognormal(0, 2, 2000),
     "rain": lambda rng: (rng.random(2000) < 0.1) * rng.exponential(3, 2000),
     "rare runs": lambda rng: np.where(rng.random(2000) < 0.1, 2000, rng.normal(1, 0.1, 2000)),
-    "standby": lambda rng: np.where(rng.random(2000) < 0.6, 2000, rng.normal(1, 0.1, 2000)),
+    "standby": lambda rng: np.where(rng.random(2000) < 0.95, 2000, rng.normal(1, 0.1, 2000)),
     "rare stops": lambda rng: (rng.random(2000) < 0.8) * rng.normal(500, 50, 2000),
 }
 
@@ -32,7 +32,8 @@ def test_a_healthy_device_keeps_its_rows(rng, name):
 
 
 @pytest.mark.parametrize(
-    ("name", "factor"), [*product(["pump", "voltage", "debt"], [1000, 0.001]), ("long tail", 1000)]
+    ("name", "factor"),
+    [*product(["pump", "voltage", "debt", "long tail"], [1000]), ("voltage", 0.001)],
 )
 def test_a_larger_or_smaller_unit_is_far(rng, name, factor):
     assert far_share(rng, name, factor) > 0.9
