@@ -32,6 +32,7 @@ from gossipfl.operator.viewer.offers import Standing
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.groups.ranges import next_call
 from gossipfl.protocol.wire.releases import GROUPS
+from gossipfl.runtime.service import wait_for_any
 from gossipfl.runtime.status_socket import read_answer
 
 # Seconds that devices get to receive a definition and to switch to its model.
@@ -136,15 +137,11 @@ class Devices:
         """Returns when all admitted devices have answered, or when no further one is found."""
         names = {each.name for each in self._operator.devices}
 
-        async def settle() -> None:
-            await viewer.settle()
-            nursery.cancel_scope.cancel()
-
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(settle)
+        async def find_all() -> None:
             while not names <= {each.name for each in viewer.standings()}:  # noqa: ASYNC110
                 await trio.sleep(LOOK_S)
-            nursery.cancel_scope.cancel()
+
+        await wait_for_any(viewer.settle, find_all)
 
     def _visit[T](self, use: Callable[[Viewer], Awaitable[T]], *, settles: bool) -> T:
         """settles: whether to search for devices first, because none is known to answer."""

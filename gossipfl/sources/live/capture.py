@@ -18,6 +18,7 @@ from gossipfl.common.systems.processes import stop_signals
 from gossipfl.common.time_units import DAY_S
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, Unreachable
+from gossipfl.runtime.service import wait_for_any
 from gossipfl.sources.live.driver import Driver
 from gossipfl.sources.live.feed import GRACE_S, Feed, Notice
 from gossipfl.sources.live.listener import (
@@ -41,16 +42,8 @@ async def listen(
     listeners: Collection[Listener], seconds: float | None, *beside: Callable[[], Awaitable[object]]
 ) -> None:
     """Until the time is over, the input has ended, one of `beside` returns, or a signal comes."""
-
-    async def end_after(task: Callable[[], Awaitable[object]]) -> None:
-        await task()
-        nursery.cancel_scope.cancel()
-
-    tasks: list[Callable[[], Awaitable[object]]] = [_await_signal, partial(run_all, listeners)]
     with trio.move_on_after(math.inf if seconds is None else seconds):
-        async with trio.open_nursery() as nursery:
-            for task in (*tasks, *beside):
-                nursery.start_soon(end_after, task)
+        await wait_for_any(_await_signal, partial(run_all, listeners), *beside)
 
 
 async def _await_signal() -> None:
