@@ -83,21 +83,24 @@ def scan(paths: Sequence[Path], exclude: Sequence[str] = ()) -> Iterator[Finding
     """
     for path in paths:
         # All objects of a Git repository give the same entry.
-        yield from (each for each, _ in groupby(_scan_path(path, path, exclude)))
+        yield from (each for each, _ in groupby(_scan_path(path, path, exclude, _Budget())))
 
 
-def _scan_path(path: Path, top: Path, exclude: Sequence[str]) -> Iterator[Finding | Unreadable]:
+def _scan_path(
+    path: Path, top: Path, exclude: Sequence[str], budget: _Budget
+) -> Iterator[Finding | Unreadable]:
     try:
         mode = path.stat(follow_symlinks=path == top).st_mode
         if stat.S_ISDIR(mode):
             for inner in sorted(path.iterdir()):
                 if not any(fnmatch(str(inner.relative_to(top)), each) for each in exclude):
-                    yield from _scan_path(inner, top, exclude)
+                    yield from _scan_path(inner, top, exclude, budget)
         elif stat.S_ISLNK(mode) and _leads_outside(path, top):
             yield Unreadable(str(path), "it is a link out of the folder; scan its target too")
         elif stat.S_ISREG(mode) or path == top:  # in a folder, pipes and devices store nothing
+            budget.bytes_left = UNPACKED_MAX
             with _File(io.FileIO(path)) as file:
-                yield from _scan_file(str(path), file, _Budget(), 0)
+                yield from _scan_file(str(path), file, budget, 0)
     except OSError as error:
         if path == top and isinstance(error, FileNotFoundError):
             raise DataError(f"{path} does not exist") from None
@@ -181,14 +184,15 @@ def _zip_members(name: str, file: _File) -> Iterator[tuple[str, Any]]:
 
 
 class _Budget:
-    """Limits the bytes that are read from one file or archive."""
+    """Limits the bytes that are read from one file, and the tests for keys in one given path."""
 
     def __init__(self) -> None:
-        self._left = UNPACKED_MAX
+        self.bytes_left = UNPACKED_MAX
+        self.places_left = patterns.KEY_PLACES_MAX
 
     def take(self, count: int) -> None:
-        self._left -= count
-        if self._left < 0:
+        self.bytes_left -= count
+        if self.bytes_left < 0:
             raise ValueError(f"only the first {UNPACKED_MAX >> 30} GiB were scanned")
 
 
@@ -212,7 +216,9 @@ def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Findi
         # Secrets in the overlap are reported in the piece that has more of their surroundings.
         begin = LENGTH_MAX if start else 0
         end = len(piece) if is_last else len(piece) - LENGTH_MAX
-        secrets = list(find_secrets(piece, is_settings=is_settings))
+        places = patterns.key_places(piece)[: budget.places_left] if budget.places_left else []
+        budget.places_left -= len(places)
+        secrets = list(find_secrets(piece, places, is_settings=is_settings))
         if not start and is_last:
             secrets += _old_key(base, piece, secrets)
         for each in sorted(secrets, key=lambda each: each.offset):
@@ -221,7 +227,8 @@ def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Findi
                 place = f"line {line}" if is_text else f"offset {start + each.offset:#x}"
                 yield Finding(name, place, each.what, each.remedy)
                 found += 1
-        if packed is None and (packed := patterns.find_packed(piece)) is not None:
+        offsets = patterns.find_packed(piece, is_last=is_last)
+        if packed is None and (packed := next(offsets, None)) is not None:
             place = f"offset {start + packed:#x}"
             yield Unreadable(name, f"it is packed or encrypted at {place}; unpack or mount it")
         if is_last or found >= FINDINGS_MAX:

@@ -1,12 +1,17 @@
 """Recognises secrets in a piece of a file."""
 
+import bz2
+import lzma
 import re
 import struct
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from compression import zstd
+from contextlib import suppress
 from itertools import pairwise
-from typing import Final
+from typing import Any, Final
 
+import numpy as np
 from attrs import frozen
 
 from gossipfl.errors import ConfigError
@@ -18,6 +23,11 @@ from gossipfl.protocol.security.marks import SECRET_BYTES, kind_of
 BLOCK_BYTES: Final = 512
 # Longest secret that a pattern needs to see as a whole.
 LENGTH_MAX: Final = PAGE_BYTES
+# Places within blocks that are tested for a key, in one given path. Each test takes a hash, and
+# one in 2^30 gives a false alarm, so that a disk image cannot be tested at every byte.
+KEY_PLACES_MAX: Final = 2**20
+# Bytes of a key that equal an earlier one.
+_REPEATS_MAX: Final = 9
 
 
 @frozen
@@ -105,21 +115,62 @@ PACKED: Final = re.compile(
 )
 ZIP_END: Final = b"PK\5\6"
 ZIP_END_BYTES: Final = 22
+# An entry in the directory of a ZIP archive, with the lengths of its name, extras and comment.
+_ZIP_ENTRY: Final = re.compile(rb"PK\x01\x02.{24}(.{6}).{12}", re.DOTALL)
+_DECOMPRESSORS: Final[dict[bytes, Any]] = {
+    rb"\x1f\x8b\x08": lambda: zlib.decompressobj(wbits=31),
+    rb"BZh\d1AY": bz2.BZ2Decompressor,
+    rb"\xfd7zXZ\0": lzma.LZMADecompressor,
+    rb"\x28\xb5\x2f\xfd": zstd.ZstdDecompressor,
+}
+# A trial needs a whole block of bzip2. Data with more signatures in a piece counts as packed.
+_TRIAL_BYTES: Final = 2**20
+_TRIALS_MAX: Final = 256
 
 
-def find_packed(piece: bytes) -> int | None:
-    """The offset of the first packed or encrypted data, at a place where a file can begin."""
-    found = (at for at in range(0, len(piece), BLOCK_BYTES) if PACKED.match(piece, at))
-    ends_as_zip = piece[-ZIP_END_BYTES:].startswith(ZIP_END)
-    return next(found, len(piece) - ZIP_END_BYTES if ends_as_zip else None)
+def find_packed(piece: bytes, *, is_last: bool) -> Iterator[int]:
+    """Offsets of packed or encrypted data.
+
+    A signature suffices where a file can begin. Elsewhere, programs and random data have them too.
+    """
+    yield from (at for at in range(0, len(piece), BLOCK_BYTES) if PACKED.match(piece, at))
+    for found in _ZIP_ENTRY.finditer(piece):
+        following = found.end() + sum(struct.unpack("<3H", found[1]))
+        if piece.startswith((b"PK\1\2", b"PK\6\6", ZIP_END), following):
+            yield found.start()
+    for signature, decompressor in _DECOMPRESSORS.items():
+        for count, found in enumerate(re.finditer(signature, piece)):
+            trial = piece[found.start() : found.start() + _TRIAL_BYTES]
+            is_cut = not is_last and len(trial) < _TRIAL_BYTES
+            with suppress(zlib.error, OSError, lzma.LZMAError, zstd.ZstdError):
+                if count >= _TRIALS_MAX or decompressor().decompress(trial, PAGE_BYTES) or is_cut:
+                    yield found.start()
 
 
-def find_secrets(piece: bytes, *, is_settings: bool = False) -> Iterator[Secret]:
+def key_places(piece: bytes) -> list[int]:
+    """The offsets within blocks at which 32 bytes look random. Misses one key in a million."""
+    if len(piece) < SECRET_BYTES or piece.isascii():
+        return []
+    content = np.frombuffer(piece, np.uint8)
+    count = len(content) - SECRET_BYTES + 1
+    is_repeated = np.zeros(len(content), np.bool_)
+    repeats = np.zeros(count, np.uint8)
+    for place in range(1, SECRET_BYTES):
+        is_repeated[place:] |= content[place:] == content[:-place]
+        repeats += is_repeated[place : place + count].view(np.uint8)
+    places = np.flatnonzero(repeats <= _REPEATS_MAX)[:KEY_PLACES_MAX]
+    return list(places[places % BLOCK_BYTES > 0].tolist())
+
+
+def find_secrets(
+    piece: bytes, places: Sequence[int] = (), *, is_settings: bool = False
+) -> Iterator[Secret]:
     """The secrets in a piece of a file that begins at a multiple of PAGE_BYTES.
 
+    places: where to test for a key, besides the beginnings of blocks.
     is_settings: whether to look at names such as `password` too.
     """
-    yield from _find_own(piece)
+    yield from _find_own(piece, places)
     for found in _PEM.finditer(piece):
         yield secret(found.start(), "private key")
     for what, pattern in _TOKENS.items():
@@ -132,7 +183,7 @@ def find_secrets(piece: bytes, *, is_settings: bool = False) -> Iterator[Secret]
                 yield secret(found.start("name"), f"value of {name}")
 
 
-def _find_own(piece: bytes) -> Iterator[Secret]:
+def _find_own(piece: bytes, places: Sequence[int]) -> Iterator[Secret]:
     """Secrets of gossipfl and of its microcontrollers."""
     for found in _SEALED.finditer(piece):
         if looks_random(found[2]):
@@ -147,7 +198,7 @@ def _find_own(piece: bytes) -> Iterator[Secret]:
     for found in _FLASH.finditer(piece):
         if _has_identity(piece[found.start() : found.start() + _IDENTITY_BYTES]):
             yield secret(found.start(), "keys of a microcontroller")
-    for start in range(0, len(piece) - SECRET_BYTES + 1, BLOCK_BYTES):
+    for start in (*range(0, len(piece) - SECRET_BYTES + 1, BLOCK_BYTES), *places):
         kind = kind_of(piece[start : start + SECRET_BYTES])
         if kind is not None:
             yield secret(start, kind)

@@ -21,20 +21,21 @@ _KINDS: Final[tuple[Kind, ...]] = ("device key", "authority key", "cluster key")
 def new_secret(kind: Kind) -> bytes:
     """A random secret of 32 bytes with the mark of its kind."""
     random = randombytes(_RANDOM_BYTES)
-    return random + _marks(random)[kind]
+    return random + _marks(random)[_KINDS.index(kind) * _MARK_BYTES :][:_MARK_BYTES]
 
 
 def kind_of(secret: bytes) -> Kind | None:
     """The kind of a marked secret of 32 bytes. Other bytes pass for one with probability 2^-30."""
-    random = secret[:_RANDOM_BYTES]
+    marks = _marks(secret[:_RANDOM_BYTES])
     mark = secret[_RANDOM_BYTES:]
-    for kind, expected in _marks(random).items():
-        if mark == expected:
-            return kind
+    if len(mark) == _MARK_BYTES and mark in marks:  # rarely true, and faster than the loop
+        for place, kind in enumerate(_KINDS):
+            if marks.startswith(mark, place * _MARK_BYTES):
+                return kind
     return None
 
 
-def _marks(random: bytes) -> dict[Kind, bytes]:
+def _marks(random: bytes) -> bytes:
+    """Those of all kinds, in their order."""
     size = _MARK_BYTES * len(_KINDS)
-    digest = hashlib.blake2b(random, digest_size=size, person=b"gossipfl mark").digest()
-    return {kind: digest[i * _MARK_BYTES :][:_MARK_BYTES] for i, kind in enumerate(_KINDS)}
+    return hashlib.blake2b(random, digest_size=size, person=b"gossipfl mark").digest()

@@ -4,6 +4,7 @@ import bz2
 import gzip
 import io
 import lzma
+import random
 import tarfile
 import zipfile
 from compression import zstd
@@ -78,11 +79,11 @@ UNREAD = {
     "cut zip": zipped(TEXT)[:-30],
     "damaged Zstandard in a zip": damaged(zipped(TEXT, zipfile.ZIP_ZSTANDARD)),
     "encrypted member": encrypted(zipped(TEXT)),
-    "too deep": nested(KEY, DEPTH_MAX + 2),
+    "too deep": nested(TEXT, DEPTH_MAX + 2),
     "7z": b"7z\xbc\xaf\x27\x1c" + bytes(99),
     "LZ4 in a tar": tar(b"\x04\x22\x4d\x18" + bytes(99)),
     "SquashFS in a disk image": bytes(4096) + b"hsqs\7\0\0\0" + bytes(999),
-    "gzip in a disk image": bytes(4096) + gzip.compress(KEY),
+    "gzip in a disk image": bytes(4096) + gzip.compress(TEXT),
     "program with a zip in a tar": tar(b"#!/bin/sh\n" + zipped(TEXT)),
 }
 
@@ -125,3 +126,31 @@ def test_only_links_that_leave_the_folder_are_named(tmp_path):
     assert kinds(image) == []
     (image / "out").symlink_to("../key")
     assert kinds(image) == [Unreadable]
+
+
+@pytest.mark.parametrize("offset", [1, 100, 511, 70_001])
+def test_a_key_is_found_at_any_offset(tmp_path, offset):
+    noise = random.Random(offset).randbytes
+    assert kinds(tmp_path / "file", noise(offset) + KEY + noise(999)) == [Finding]
+    assert kinds(tmp_path / "file", noise(offset + 999)) == []
+
+
+def test_a_key_is_found_in_an_archive_that_follows_another_stream(tmp_path):
+    content = gzip.compress(b"hello\n") + gzip.compress(tar(TEXT, KEY))
+    assert kinds(tmp_path / "file", content) == [Finding]
+
+
+@pytest.mark.parametrize("pack", [*COMPRESSORS, zipped])
+@pytest.mark.parametrize("offset", [64, 2**16 - 40])
+def test_packed_data_is_named_at_any_offset(tmp_path, monkeypatch, pack, offset):
+    monkeypatch.setattr("gossipfl.operator.scan.files.PIECE_BYTES", 2**16)
+    content = bytes(offset) + pack(TEXT) + bytes(70_000)
+    assert kinds(tmp_path / "file", content) == [Unreadable]
+
+
+@pytest.mark.parametrize(
+    "signature", [b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"PK\1\2"]
+)
+def test_a_signature_alone_is_no_packed_data(tmp_path, signature):
+    for rest in (TEXT, bytes(999), random.Random(0).randbytes(999)):
+        assert kinds(tmp_path / "program", bytes(7) + signature + rest) == []
