@@ -28,14 +28,17 @@ from gossipfl.data.transforms.steps import (
 )
 from gossipfl.exports.formats.parts import (
     CLASSES,
+    DESCRIPTION,
     LAYER_STEPS,
     answer_of,
     basis_steps,
+    description,
     filling_of,
     legend,
     offsets_of,
     output_steps,
     parts_of,
+    wrapper_of,
 )
 from gossipfl.kernels import layout
 from gossipfl.tasks.conflicts import refuse
@@ -82,6 +85,8 @@ def numpy_file(model: UsableModel) -> bytes:
         for name, values in asdict(imputer).items():
             is_shifted = offsets is not None and name in ("mean", "low", "high")
             arrays[f"imputer_{name}"] = values + offsets if is_shifted else values
+    if not wrapper_of(model):  # otherwise, the matrices do not take the columns of the data
+        arrays[DESCRIPTION] = np.array(description(model))
     content = io.BytesIO()
     np.savez(content, allow_pickle=False, layers=len(matrices), **arrays)
     return content.getvalue()

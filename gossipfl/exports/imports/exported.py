@@ -12,6 +12,7 @@ import zipfile
 from collections.abc import Callable
 from typing import Any, Final
 
+import attrs
 import msgpack
 import numpy as np
 from numpy.typing import NDArray
@@ -67,12 +68,8 @@ def read_exported_tflite(content: bytes) -> TrainedModel | None:
     return _read(text, _of_tflite(content), _of_tflite, tflite_file)
 
 
-def _read(
-    text: str,
-    constants: Constants,
-    read: Callable[[bytes], Constants],
-    write: Callable[[UsableModel, bool], bytes],
-) -> TrainedModel | None:
+def read_description(text: str) -> TrainedModel | None:
+    """The reverse of `description`, or None. The scale and most parameters are placeholders."""
     try:
         fields = msgpack.unpackb(base64.b64decode(json.loads(text)), use_list=False)
         body, packed, state, experience, codes, *_ = *fields, (), (), ()  # older files have fewer
@@ -84,18 +81,34 @@ def _read(
         known = KnownFormat(input_codes=tuple((str(name), float(code)) for name, code in codes))
         # The parameters of tensors with one entry come from the description.
         is_given = is_single(manifest.model())
-        singles = np.frombuffer(packed, "<f4").reshape(is_given.sum())
+        parameters = np.zeros(len(is_given), np.float32)
+        parameters[is_given] = np.frombuffer(packed, "<f4").reshape(is_given.sum())
+        ones = np.ones(manifest.groups, np.float32)
+        scale = Scale(mean=ones, inverse_deviation=ones) if manifest.groups else None
+        return TrainedModel(
+            manifest, parameters, scale, state=state, experience=experience, known=known
+        )
     except ValueError, TypeError, GossipFLError:
         return None
+
+
+def _read(
+    text: str,
+    constants: Constants,
+    read: Callable[[bytes], Constants],
+    write: Callable[[UsableModel, bool], bytes],
+) -> TrainedModel | None:
+    if (described := read_description(text)) is None:
+        return None
+    manifest = described.manifest
+    is_given = is_single(manifest.model())
     scale = _scale(constants, manifest.groups)
     if manifest.groups and scale is None:
         return None
 
     def model_of(parameters: Float32Array) -> TrainedModel:
-        parameters[is_given] = singles
-        return TrainedModel(
-            manifest, parameters, scale, state=state, experience=experience, known=known
-        )
+        parameters[is_given] = described.parameters[is_given]
+        return attrs.evolve(described, parameters=parameters, scale=scale)
 
     def probe(fraction: float) -> Constants:
         model = model_of(np.arange(len(is_given), dtype=np.float32) + fraction)

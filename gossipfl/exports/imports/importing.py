@@ -9,6 +9,7 @@ import attrs
 import numpy as np
 from attrs import frozen
 
+from gossipfl.answers.measured.experience import Experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import read_bytes
@@ -21,7 +22,11 @@ from gossipfl.errors import ConfigError, StateError
 from gossipfl.exports.formats.onnx_pictures import remove_picture_input
 from gossipfl.exports.formats.tflite_file import run_tflite
 from gossipfl.exports.imports.comparison import Runtime, compare
-from gossipfl.exports.imports.exported import read_exported_onnx, read_exported_tflite
+from gossipfl.exports.imports.exported import (
+    read_description,
+    read_exported_onnx,
+    read_exported_tflite,
+)
 from gossipfl.exports.imports.found import Found
 from gossipfl.exports.imports.numpy_reader import read_numpy
 from gossipfl.exports.imports.onnx_reader import (
@@ -219,7 +224,13 @@ def _of_tflite(content: bytes, describe: MakeSchema) -> Imported:
 
 
 def _of_numpy(content: bytes, describe: MakeSchema) -> Imported:
-    found = read_numpy(content)
+    found, text = read_numpy(content)
+    if (described := read_description(text)) is not None:
+        # Pieces, lines and limits are part of the matrices already.
+        imputer = None if described.experience is None else described.experience.imputer
+        experience = None if imputer is None else Experience(imputer=imputer)
+        model = build(found, attrs.evolve(described.manifest.schema, knots=()))
+        return Imported(attrs.evolve(model, known=described.known, experience=experience), ())
     schema = describe(found)
     codes = tuple(
         (name, float(str(code)))  # -999.9, and not its nearest float32

@@ -14,6 +14,7 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.readers.npz_archive import DAMAGE, read_member
 from gossipfl.errors import ConfigError, DataError
+from gossipfl.exports.formats.parts import DESCRIPTION
 from gossipfl.exports.imports.assembly import Assembly
 from gossipfl.exports.imports.found import Answer, Found
 from gossipfl.exports.imports.values import Array
@@ -28,9 +29,10 @@ OUTPUTS_FIRST: Final = ".weight"
 NUMBERS: Final = re.compile(r"(\d+)")
 
 
-def read_numpy(content: bytes) -> Found:
-    """Raises ConfigError for anything but pairs of a matrix and a vector."""
+def read_numpy(content: bytes) -> tuple[Found, str]:
+    """The layers and the `description`, or "". Raises ConfigError for other than dense layers."""
     arrays = _arrays(content)
+    text = str(arrays.pop(DESCRIPTION, ""))
     scale = [arrays.pop(name, None) for name in SCALE]
     is_exported = arrays.pop("layers", None) is not None
     codes = arrays.pop("codes", None) if is_exported else None
@@ -54,7 +56,7 @@ def read_numpy(content: bytes) -> Found:
     softmax = flow if names["classes"] and is_exported else None
     found = Found.of(assembly, flow, softmax, names["classes"])
     answer: Answer = "sigmoid" if names["labels"] else "values" if names["values"] else found.answer
-    return attrs.evolve(found, answer=answer, features=names["features"], codes=codes)
+    return attrs.evolve(found, answer=answer, features=names["features"], codes=codes), text
 
 
 def _arrays(content: bytes) -> dict[str, Array]:

@@ -178,3 +178,30 @@ def test_the_codes_of_an_export_outlast_loading_saving_and_exporting(boiler, tmp
         expected = pytest.approx(model.predict(BLANK), rel=1e-5)
         assert model.predict(CODED) == expected
         assert model.predict(tmp_path / "new.csv") == expected
+
+
+@pytest.mark.parametrize("name", ["rows", "rows with a recipe"])
+def test_a_loaded_npz_file_reads_the_columns_of_its_model(name, tmp_path):
+    model = WITH_GAPS[name]
+    (tmp_path / "model.npz").write_bytes(numpy_file(model))
+    loaded = gossipfl.load(tmp_path / "model.npz").trained
+    assert loaded.manifest.schema == model.manifest.schema
+    _, features = with_gaps(model)
+    assert difference(model, features, answers_from(loaded, loaded.outputs(features))) <= 1e-4
+
+
+def test_a_loaded_npz_file_answers_as_its_model_for_missing_readings(boiler, tmp_path):
+    boiler.export(tmp_path / "model.npz")
+    header = ",".join(boiler.trained.manifest.schema.row_columns)
+    np.savetxt(tmp_path / "new.csv", CODED, "%.3f", ",", header=header, comments="")
+    for rows in (BLANK, CODED, tmp_path / "new.csv"):
+        found = gossipfl.load(tmp_path / "model.npz").predict(rows)
+        assert found == pytest.approx(boiler.predict(rows), rel=1e-4)
+
+
+def test_an_npz_file_without_a_description_keeps_its_codes(boiler, tmp_path):
+    boiler.export(tmp_path / "new.npz")
+    with np.load(tmp_path / "new.npz", allow_pickle=False) as file:
+        np.savez(tmp_path / "old.npz", **{x: file[x] for x in file if x != "gossipfl"})
+    model = gossipfl.load(tmp_path / "old.npz")
+    assert model.predict(CODED) == pytest.approx(model.predict(BLANK), rel=1e-5)
