@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from gossipfl.data.results.marks import Mark
     from gossipfl.data.results.matching import Key, Result
 
-# The newest lessons of which the stated time is kept, at least.
+# The newest lessons whose `lesson_time` is in `Taught.stated`, at least.
 STATED_KEPT: Final = 4096
-# The same for `lesson_time`. A store keeps this many.
+# The same for `Taught.find_times`. A store keeps this many.
 DATED_KEPT: Final = 100_000
 # Readings are missing for a while if this many lessons in a row lack one.
 LASTING_GAPS: Final = 8
@@ -40,7 +40,7 @@ class Taught:
     """called_s: Unix time of the last call that has brought a row, since the job began.
 
     novel: number of lessons since then with a column or a text that the model lacks.
-    stated: the Unix times that callers have stated for lessons, by the moments of their rows.
+    stated: the newest times of `note_dated`, for quick look-ups.
     marks: of all lessons by these moments, only in private clusters.
     """
 
@@ -58,13 +58,11 @@ class Taught:
         """See `Folder.unknown`."""
         return +Counter(dict(self._counts))  # another thread can change it
 
-    def note_times(self, lessons: "Iterable[Result]") -> None:
-        self.stated |= {x.since_s: x.time_s for x in lessons if x.time_s is not None}
-        if len(self.stated) > 2 * STATED_KEPT:
-            self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
-
     def note_dated(self, times: Mapping[float, float]) -> None:
         """times: the `lesson_time` of lessons, by the moments of their rows, where these differ."""
+        self.stated |= times
+        if len(self.stated) > 2 * STATED_KEPT:
+            self.stated = dict(sorted(self.stated.items())[-STATED_KEPT:])
         self._dated += array("d", chain.from_iterable(times.items()))
         if len(self._dated) > 4 * DATED_KEPT:
             self._dated = self._dated[-2 * DATED_KEPT :]

@@ -161,3 +161,32 @@ def test_the_time_of_day_is_that_of_the_measurement(cluster, rng):
     ]
     stated, sampled, other = Reader(schema, PLAIN).read(rows, None, JUNE_S).inputs.tolist()
     assert stated == sampled != other
+
+
+def evenings(name, first_day, days, hours, value):
+    for day in range(first_day, first_day + days):
+        for hour in hours:
+            stamp = datetime.fromtimestamp(JUNE_S + 86_400 * day + 3600 * hour, UTC).isoformat()
+            yield {"value": value(hour), "readings": {"x": hour, "z": day % 3, name: stamp}}
+
+
+@pytest.mark.parametrize("name", ["time", "measured_at", "created"])
+@pytest.mark.parametrize(("first_day", "expected"), [(22, 28), (-8, 20.8)])
+async def test_the_quick_layer_follows_the_newest_by_it(
+    autojump_clock, cluster, hall, name, first_day, expected
+):
+    async with cluster.open():
+        await teach(hall, [*evenings(name, 0, 14, (3, 7, 12, 19, 23), lambda x: 17 + x / 5)])
+        await until(lambda: schema_of(hall), within_s=5)
+        await trio.sleep(5)
+        later = "time" if first_day > 0 else name
+        await teach(hall, [*evenings(later, first_day, 7, (19,), lambda _: 28)])
+        assert (await ask(hall, {"x": 19, "z": 1}))["value"] == pytest.approx(expected, abs=0.5)
+
+
+@pytest.mark.parametrize("name", ["time", "measured_at"])
+async def test_a_provisional_answer_follows_the_newest_by_it(autojump_clock, cluster, hall, name):
+    async with cluster.open():
+        newer = evenings(name, 5, 5, (19,), lambda _: 28)
+        await teach(hall, [*newer, *evenings(name, 0, 5, (19,), lambda _: 20)])
+        assert (await ask(hall, {"x": 19, "z": 1}))["provisional"] > 25

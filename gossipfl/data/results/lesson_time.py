@@ -1,6 +1,6 @@
 """The time of a lesson, by which withdrawals, maintenance windows and `--forget-before` find it.
 
-It is the first of these:
+The quick layer orders lessons by it. It is the first of these:
 
 1. `Result.time_s`, which the call has stated.
 2. `Result.date_s`, a date among its readings. One under a name such as `measured_at` precedes the

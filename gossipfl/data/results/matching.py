@@ -56,11 +56,6 @@ class Result(NamedTuple):
         return Result(self.since_s, self.until_s, (), id=self.id)
 
     @property
-    def lesson_s(self) -> float:
-        """`time_s`, or else the moment of its call. No setting changes it, unlike `lesson_time`."""
-        return self.since_s if self.time_s is None else self.time_s
-
-    @property
     def lot_s(self) -> float:
         """Requests that share an id and a result have the time of the first one as `until_s`."""
         return self.until_s

@@ -80,8 +80,8 @@ class Arrival:
         for training, or all for validation.
     rewrite: set if these are all examples of a file that was read before.
     lesson_times: f64[n], the `lesson_time` of lessons. Their other times are arrivals.
-    budget_times: f64[n], their `Result.lesson_s`, which names the day whose privacy budget they
-        spend. A stored lesson must never move to another day.
+    budget_times: f64[n], their `Result.time_s` or arrival. It names the day whose privacy budget
+        they spend, which must never change. A setting could change their `lesson_time`.
     """
 
     dataset: Dataset

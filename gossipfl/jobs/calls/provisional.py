@@ -11,6 +11,7 @@ from gossipfl.common.arrays import Float32Array, Float64Array, quantiles
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT
+from gossipfl.data.results.lesson_time import lesson_time
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.limits import Document
@@ -33,6 +34,7 @@ class Provisional:
         self, context: JobContext, store: ResultStore, *, has_classes: bool = False
     ) -> None:
         self._run_blocking = context.run_blocking
+        self._zone = context.config.format.zone
         self._store = store
         self._has_classes = has_classes
         self._known: tuple[int, _Guesser | None] = -1, None
@@ -58,7 +60,7 @@ class Provisional:
     def _fit(self) -> _Guesser | None:
         stored = [result for part in self._store.read_parts(WINDOW) for result in part]
         lessons = [x for x in stored if x.readings and x.values[0] is not None]
-        lessons.sort(key=lambda lesson: lesson.lesson_s)
+        lessons.sort(key=lambda lesson: lesson_time(lesson, self._zone))
         return _Guesser(lessons, has_classes=self._has_classes) if lessons else None
 
 

@@ -106,16 +106,11 @@ class NewestRows:
         """The row of a lesson has the time of its call, but can be about an earlier one."""
         if lessons is None:
             return None
-        moments = self._stated_times(lessons.moments)
-        if moments is lessons.moments:
-            return lessons
-        return evolve(lessons, moments=moments).take(np.argsort(moments, kind="stable"))
-
-    def _stated_times(self, moments: Float64Array) -> Float64Array:
         for rows in self._inputs.machines.values():
             if isinstance(rows.folder, Source) and (stated := rows.folder.taught.stated):
-                moments = np.array([stated.get(moment, moment) for moment in moments.tolist()])
-        return moments
+                times = np.array([stated.get(x, x) for x in lessons.moments.tolist()])
+                lessons = evolve(lessons, moments=times).take(np.argsort(times, kind="stable"))
+        return lessons
 
     def _remember(self, new: Lessons) -> tuple[Lessons | None, bool]:
         count = len(self._keys)

@@ -117,7 +117,6 @@ class Joiner:
         joined = Joined()
         if not lessons:
             return joined
-        self._source.taught.note_times(lessons)
         self._source.note_texts(lessons)
         self._source.note_codes(lessons)
         given = self._source.own_format
@@ -145,17 +144,16 @@ class Joiner:
     def _with_times(
         self, arrival: Arrival, lessons: Sequence[Result], given: FileFormat
     ) -> Arrival:
-        zone = given.zone
         dated = {
             lesson.since_s: time_s
             for lesson in lessons
-            if (time_s := lesson_time(lesson, zone)) != lesson.since_s
+            if (time_s := lesson_time(lesson, given.zone)) != lesson.since_s
         }
         if dated:
             self._source.taught.note_dated(dated)
             arrival = evolve(arrival, lesson_times=_look_up(arrival, dated))
         if self._source.has_days:
-            stated = {lesson.since_s: lesson.lesson_s for lesson in lessons}
+            stated = {x.since_s: x.time_s for x in lessons if x.time_s is not None}
             arrival = evolve(arrival, budget_times=_look_up(arrival, stated))
         return arrival
 
