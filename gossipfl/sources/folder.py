@@ -227,7 +227,7 @@ class Folder:
         return file is not None and file.taken is None
 
     def fresh(self) -> list[str]:
-        """Names of files with new content, in natural order: 8.csv comes before 10.csv.
+        """Names of files with new content, by their dates or else by name: 8.csv before 10.csv.
 
         A new file is read when it is complete, and an invalid one again when it has changed.
         Raises DataError if the folder does not exist, or if a single file is missing for long.
@@ -245,10 +245,12 @@ class Folder:
                 due.append(name)
         new = [self.path / name for name in due if self._files[name].followed is None]
         if len(new) > 1:
-            from gossipfl.data.readers.common_format import with_common_format
+            from gossipfl.data.readers.common_format import in_time_order, with_common_format
 
             selection = self._builder.selection(self.format)
             self.format = with_common_format(new, selection, self.format)
+            latest = max(now, key=lambda name: now[name].changed_ns)
+            due = in_time_order(self.path, due, latest, selection, self.format)
         return due
 
     def _has_rest(self, name: str) -> bool:

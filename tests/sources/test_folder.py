@@ -54,6 +54,60 @@ def test_numbered_files_are_read_in_the_order_of_their_numbers(folder: Folder) -
     assert folder.fresh() == names
 
 
+def put_day(folder: Folder, name: str, day: dt.date, age_s: float = 60) -> None:
+    rows = (f"{day} {hour:02}:00,{hour},{SCHEMA.classes[hour % 2]}\n" for hour in range(24))
+    put(folder, name, "time,warm,mood\n" + "".join(rows), age_s)
+
+
+def test_dated_files_are_read_in_the_order_of_their_rows(folder: Folder) -> None:
+    put_day(folder, "jan.csv", dt.date(2026, 1, 20))
+    put_day(folder, "feb.csv", dt.date(2026, 2, 20))
+    put(folder, "guests.csv", age_s=60)
+    put(folder, "invalid.csv", "", age_s=60)
+    assert folder.fresh() == ["jan.csv", "guests.csv", "invalid.csv", "feb.csv"]
+
+
+def test_parquet_files_are_read_in_the_order_of_their_rows(folder: Folder) -> None:
+    pa = pytest.importorskip("pyarrow")
+    pq = pytest.importorskip("pyarrow.parquet")
+    for month, name in enumerate(["jan.parquet", "feb.parquet"], 1):
+        times = [dt.datetime(2026, month, day) for day in (1, 2)]
+        table = pa.table({"time": times, "warm": [1, 2], "mood": SCHEMA.classes})
+        pq.write_table(table, folder.path / name)
+    folder.fresh()
+    assert folder.fresh() == ["jan.parquet", "feb.parquet"]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "newest"), [("%d-%m-%Y.csv", None), ("%F.csv", "2026-02-now.csv"), ("%F.csv", None)]
+)
+def test_many_files_are_read_in_the_order_of_their_rows(folder: Folder, pattern, newest) -> None:
+    days = [dt.date(2026, 1, 1) + dt.timedelta(day) for day in range(100)]
+    names = [day.strftime(pattern) for day in days]
+    names[-1] = newest or names[-1]
+    for place, (name, day) in enumerate(zip(names, days, strict=True)):
+        put_day(folder, name, day, age_s=60 * (100 - place))
+    assert folder.fresh() == names
+
+
+def test_the_newest_rows_validate_whatever_the_names(tmp_path: Path) -> None:
+    held = []
+    for names in ("1.csv", "2.csv"), ("jan.csv", "feb.csv"):
+        (path := tmp_path / names[0][0]).mkdir()
+        folder = Folder(path, SCHEMA)
+        for month, name in enumerate(names, 1):
+            start = dt.datetime(2026, month, 1)
+            rows = (
+                f"{start + dt.timedelta(hours=x)},{1000 * month + x},glad\n" for x in range(600)
+            )
+            put(folder, name, "time,warm,mood\n" + "".join(rows), age_s=60)
+        readings = Readings(0.2, 10_000, b"seed", is_supervised=True)
+        fill(TrainingRows(readings, folder), Observer())
+        held.append(sorted(readings.held_back.features[:, 0].tolist()))
+    assert held[0] == held[1]
+    assert held[0][0] > 2000
+
+
 def test_an_invalid_file_is_read_again_when_it_has_changed(folder: Folder) -> None:
     put(folder, "a.csv", "warm,mood\n1,gl", age_s=60)
     assert folder.fresh() == ["a.csv"]

@@ -1,18 +1,21 @@
-"""Finds the format that the text files of a folder have in common.
+"""Finds the format that the text files of a folder have in common, and their order.
 
 A file for a day can leave open whether 1.512 is 1512, or whether 3/4/2026 is in April. The files
 of other days show it.
 """
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
+from random import Random
 from typing import Final
 
 from gossipfl.data.cleaning.recent import closer_order, is_symmetric
+from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.readers.endings import is_text
+from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.appended import complete_size
 from gossipfl.data.readers.text.reader import begin_text
@@ -22,6 +25,8 @@ from gossipfl.errors import DataError
 # Bytes of a file that usually show its format.
 PART_BYTES: Final = 64 * 1024
 FILES_MAX: Final = 100
+# Files that check the order of names. Checking all would nearly double the time to read a folder.
+SAMPLED_MAX: Final = 32
 
 
 def with_common_format(
@@ -42,3 +47,28 @@ def with_common_format(
             if reader.layout.is_sure and not dates and not any(map(is_symmetric, table.columns)):
                 break
     return given.after(KnownFormat(day_first=closer_order(days)))
+
+
+def in_time_order(
+    folder: Path, names: Sequence[str], latest: str, selection: Selection, given: FileFormat
+) -> list[str]:
+    """Sorts files by their first rows. Undated ones keep their places.  latest: changed last."""
+    # Even steps could hit the same month of each day in names such as 31-01-2026.
+    sample = {latest, names[-1], *Random(0).sample(names, min(len(names), SAMPLED_MAX))}
+    for checked in ([name for name in names if name in sample], names):
+        times = {x: time_s for x in checked if (time_s := _first_s(folder / x, selection, given))}
+        dated = sorted(times, key=times.__getitem__)
+        if dated == [*times]:
+            break
+    replacements = dict(zip(times, dated, strict=True))
+    return [replacements.get(name, name) for name in names]
+
+
+def _first_s(path: Path, selection: Selection, given: FileFormat) -> float | None:
+    with contextlib.suppress(DataError, OSError):
+        if is_text(path):
+            table, _ = begin_text(path, selection, given, size=complete_size(path, PART_BYTES))
+        else:
+            table = load_one(path, selection, given)
+        return order(table).oldest_s(given.zone)
+    return None
