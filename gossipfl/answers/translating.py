@@ -60,7 +60,8 @@ def without_positions(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedM
     rules = schema.named_rules
     for (name, rule), (place, *_) in zip([*rules.items()], schema.places, strict=False):
         is_secret = rule.kind == "number" and is_coordinate(name) and not find_name(name, kept)
-        if is_secret and is_constant(model.scale.mean[place] + rule.offset, deviations[place]):
+        mean = model.scale.mean[place] + rule.offset
+        if is_secret and is_constant(mean, deviations[place], is_coordinate=True):
             del rules[name]
     if len(rules) == len(schema.row_columns):
         return model

@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.start import Start
-from gossipfl.common.arrays import Float64Array
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.class_files import is_shared_name
 from gossipfl.common.conversion import Writer
 from gossipfl.common.plugins import Given, is_full_name
@@ -159,9 +159,9 @@ class Agreement(ABC):
         return 0
 
     @property
-    def group_offsets(self) -> Float64Array:
-        """f64[groups]: what is subtracted from the readings behind each input statistic."""
-        return np.zeros(self.groups)
+    def group_rounding(self) -> tuple[Float64Array, Mask]:
+        """The arguments of `Moments.rounded` for its input statistics."""
+        return np.zeros(self.groups), np.zeros(self.groups, np.bool_)
 
     @property
     def task_name(self) -> str:

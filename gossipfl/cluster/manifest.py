@@ -18,7 +18,7 @@ from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.signed_rules import read_continual, read_rule, write_continual, write_rule
 from gossipfl.cluster.start import Start
-from gossipfl.common.arrays import Float64Array, unpack_floats
+from gossipfl.common.arrays import Float64Array, Mask, unpack_floats
 from gossipfl.common.conversion import Reader
 from gossipfl.data.cells.words import without_unit
 from gossipfl.data.recipe import ColumnRule
@@ -190,8 +190,8 @@ class Manifest(Agreement):
         return groups_of(self.standardise, self.schema.inputs)
 
     @property
-    def group_offsets(self) -> Float64Array:
-        return self.schema.input_offsets[: self.groups]
+    def group_rounding(self) -> tuple[Float64Array, Mask]:
+        return self.schema.input_offsets[: self.groups], self.schema.input_positions[: self.groups]
 
     @property
     def pools_statistics(self) -> bool:

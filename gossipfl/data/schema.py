@@ -8,7 +8,8 @@ from typing import Final, Literal
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds
@@ -453,6 +454,12 @@ class Schema:
     def input_offsets(self) -> Float64Array:
         """f64[inputs]: the `offsets` of each row of a window. Computed features have none."""
         return np.resize(() if self.extractor else self.offsets, self.inputs).astype(np.float64)
+
+    @property
+    def input_positions(self) -> Mask:
+        """bool[inputs]: the coordinates."""
+        names = () if self.extractor or isinstance(self.columns, int) else self.row_names
+        return np.resize([*map(is_coordinate, names)], self.inputs).astype(np.bool_)
 
     @property
     def is_tabular(self) -> bool:

@@ -442,7 +442,8 @@ def _with_scales(
     is_summed = sums_statistics(spec, cluster)
     if spec.standardise == "example" or is_default or is_summed:
         measured = measure_scale(examples.features.reshape(-1, schema.scaled_width))
-        scale = tuple(public_scale(*each, is_coordinate=False) for each in measured)
+        inputs = zip(measured, schema.input_positions, strict=False)
+        scale = tuple(public_scale(*each, is_position) for each, is_position in inputs)
         # Groups use it for inputs that one of their members has no readings of.
         if not is_summed or is_short or unsummable(USUAL_ROWS, scale):
             schema = attrs.evolve(schema, input_scale=scale)

@@ -7,7 +7,6 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
@@ -68,7 +67,7 @@ def with_own_positions(schema: Schema, own: Schema, columns: Collection[str]) ->
     That makes the schema a local one, whose scales resolve the device's small movements.
     """
     rules = schema.named_rules
-    positions = [name for name in own.row_columns if name in columns and is_coordinate(name)]
+    positions = [name for name in own.row_columns if name in columns]
     for name, own_name in match_columns([*rules], positions).found.items():
         rule, found = rules[name], own.named_rules[own_name]
         usual = found.fill + found.offset

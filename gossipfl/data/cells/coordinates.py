@@ -9,7 +9,7 @@ from gossipfl.data.cells.words import any_word, name_words
 
 _NAMES: Final = any_word(
     r"(?:lat|latitude|lon|lng|longitude|northing|easting|utm|ecef|coord|coordinate)[si]?\d*"
-    r"|breitengrad|l(?:ä|ae)ngengrad|hochwert|rechtswert"
+    r"|long$|breitengrad|l(?:ä|ae)ngengrad|hochwert|rechtswert"
 )
 
 

@@ -20,7 +20,7 @@ from gossipfl.data.cleaning.sparse import stray_columns
 from gossipfl.data.cleaning.timeline import are_durations, join_clock
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.table import Column, Table
-from gossipfl.data.transforms.constants import only_jitters
+from gossipfl.data.transforms.constants import is_constant, sound_moments
 
 Kind = Literal[
     "number", "flag", "category", "time", "counter", "identifier", "constant", "text", "empty"
@@ -184,8 +184,9 @@ def _kind(column: Column, *, is_time: bool, is_stray: bool) -> tuple[Kind, str]:
 
 def is_fixed_position(column: Column) -> bool:
     """Whether it moves so little that even its rounded mean would show where the device is."""
-    numbers = column.numbers() if is_coordinate(column.name) else np.empty(0)
-    return only_jitters(numbers) and bool(np.nanmin(numbers) < np.nanmax(numbers))
+    numbers = column.numbers()[~column.missing] if is_coordinate(column.name) else np.empty(0)
+    moves = numbers.size and numbers.min() < numbers.max()
+    return bool(moves and is_constant(*sound_moments(numbers), is_coordinate=True))
 
 
 def names_row_number(name: str) -> bool:

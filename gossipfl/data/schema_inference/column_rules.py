@@ -76,12 +76,13 @@ def without_readings(rule: ColumnRule, finding: Finding) -> ColumnRule:
         return rule
     factor, shift = _conversion(column, rule.unit)
     mean, deviation = sound_moments(column.numbers() * factor + shift)
+    is_position = is_coordinate(finding.name)
     # float32 keeps a position to half a metre without an offset.
-    has_offset = rule.offset and not is_coordinate(finding.name)
-    if is_constant(mean - rule.offset if has_offset else mean, deviation):
-        usual = float(round_constant(mean))
+    has_offset = rule.offset and not is_position
+    if is_constant(mean - rule.offset if has_offset else mean, deviation, is_position):
+        usual = float(round_constant(mean, is_position))
     else:
-        usual, _ = coarse_scale(mean, deviation)
+        usual, _ = coarse_scale(float(mean), float(deviation))
     offset = float(round(usual)) if has_offset else 0.0
     fill = rule.fill + rule.offset if rule.is_fill_given else usual
     return attrs.evolve(rule, fill=fill - offset, offset=offset)

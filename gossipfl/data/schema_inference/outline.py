@@ -13,6 +13,7 @@ import numpy as np
 from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
 from gossipfl.data.cells.words import find_name, without_unit
 from gossipfl.data.cleaning.identifiers import has_identifiers
@@ -156,6 +157,9 @@ def _outline(
         kind = "total"
     form, words = _form(finding, kind, is_reported=is_reported)
     values = column.numbers()[present] if form == "number" else np.zeros(1)
+    low, high = coarse_range(values)
+    if is_coordinate(name):  # near 0, two digits of a degree would show the street
+        low, high = float(np.floor(low)), float(np.ceil(high))
     return ColumnOutline(
         name=name,
         unit=unit,
@@ -165,7 +169,7 @@ def _outline(
         share=round(present.size / int(len(column) - present[0]), 2),
         known_s=float(seconds[-1] - seconds[present[0]]),
         silent_s=float(seconds[-1] - seconds[present[-1]]),
-        bounds=coarse_range(values),
+        bounds=(low, high),
         # Any column of numbers has them, because the operator can correct its kind.
         rises=coarse_range(np.maximum(np.diff(values, prepend=values[0]), 0)),
         is_disclosed=column.is_disclosed,

@@ -11,6 +11,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.data.cells.numbers import OFFSET_MIN
 from gossipfl.data.transforms.coarse import ABSOLUTE_FLOOR, FLOAT32_MAX
 from gossipfl.data.transforms.outliers import faulty_readings
 
@@ -18,30 +19,34 @@ from gossipfl.data.transforms.outliers import faulty_readings
 KEPT_BITS: Final = 8
 # A deviation below this share of the mean is jitter: 80 m at that latitude.
 JITTER: Final = 2.0**-16
+# That latitude in degrees, and in metres from the equator.
+LATITUDE: Final = 48.0
+NORTHING: Final = 5.3e6
 
 
-def is_constant(mean: Float64Array, deviation: Float64Array) -> Mask:
-    return deviation <= np.maximum(JITTER * np.abs(mean), ABSOLUTE_FLOOR)
+def _size(readings: Float64Array, is_coordinate: Mask | bool) -> Float64Array:
+    """A position near 0 is as private as any, so a coordinate has at least that latitude's size."""
+    sizes = np.abs(readings)
+    return np.maximum(sizes, is_coordinate * np.where(sizes < OFFSET_MIN, LATITUDE, NORTHING))
 
 
-def rounding_step(readings: Float64Array) -> Float64Array:
-    """The distance between two rounded constants of this size. It is 0 for the reading 0."""
-    exponents = np.frexp(readings)[1]
-    return np.where(readings == 0, 0.0, np.ldexp(1.0, exponents - KEPT_BITS))
+def is_constant(mean: Float64Array, deviation: Float64Array, is_coordinate: Mask | bool) -> Mask:
+    return deviation <= np.maximum(JITTER * _size(mean, is_coordinate), ABSOLUTE_FLOOR)
 
 
-def only_jitters(readings: Float64Array) -> bool:
-    """Whether there are readings, and they count as constant. See `sound_moments`."""
-    return not np.isnan(readings).all() and bool(is_constant(*sound_moments(readings)))
+def rounding_step(readings: Float64Array, is_coordinate: Mask | bool = False) -> Float64Array:
+    """The distance between two rounded constants of this size. It is 0 for the size 0."""
+    fractions, exponents = np.frexp(_size(readings, is_coordinate))
+    return np.where(fractions == 0, 0.0, np.ldexp(1.0, exponents - KEPT_BITS))
 
 
-def sound_moments(readings: Float64Array) -> Float64Array:
+def sound_moments(readings: Float64Array) -> tuple[Float64Array, Float64Array]:
     """The mean and the deviation, without NaN and without faults, which statistics leave out."""
     known = np.sort(readings[~np.isnan(readings)])
     distances = np.clip(known - known[len(known) // 2], -FLOAT32_MAX, FLOAT32_MAX)
     faults = faulty_readings(distances.astype(np.float32)[:, None])
     sound = known[~faults[0]] if faults else known
-    return np.array([sound.mean(), sound.std()])
+    return np.array(sound.mean()), np.array(sound.std())
 
 
 def coarse_scale(mean: float, deviation: float) -> tuple[float, float]:
@@ -52,18 +57,17 @@ def coarse_scale(mean: float, deviation: float) -> tuple[float, float]:
     return mean, round(2 * deviation / step) * step / 2
 
 
-def public_scale(mean: float, deviation: float, *, is_coordinate: bool) -> tuple[float, float]:
-    """The mean and the deviation of an input, as a definition may hold them.
-
-    Noise can make a deviation look larger, so a coordinate is always rounded.
-    """
+def public_scale(mean: float, deviation: float, is_coordinate: bool) -> tuple[float, float]:
+    """The mean and the deviation of an input, as a definition may hold them."""
     reading = np.array(mean)
-    if is_coordinate or is_constant(reading, np.array(deviation)):
-        return float(round_constant(reading)), max(deviation, float(rounding_step(reading)))
+    # `measure_scale` gives a constant its own size as its deviation.
+    if deviation == abs(mean) or is_constant(reading, np.array(deviation), is_coordinate):
+        step = float(rounding_step(reading, is_coordinate))
+        return float(round_constant(reading, is_coordinate)), max(deviation, step)
     return mean, deviation
 
 
-def round_constant(readings: Float64Array) -> Float64Array:
-    fractions, exponents = np.frexp(readings)
-    rounded = np.ldexp(np.rint(np.ldexp(fractions, KEPT_BITS)), exponents - KEPT_BITS)
+def round_constant(readings: Float64Array, is_coordinate: Mask | bool = False) -> Float64Array:
+    exponents = np.frexp(_size(readings, is_coordinate))[1] - KEPT_BITS
+    rounded = np.ldexp(np.rint(np.ldexp(readings, -exponents)), exponents) + 0.0  # never -0.0
     return np.asarray(np.clip(rounded, -FLOAT32_MAX, FLOAT32_MAX))

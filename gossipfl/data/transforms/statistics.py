@@ -87,14 +87,14 @@ class Moments:
                 packed = [change]
         return bytes(msgpack.packb([self.owner, self.version, self.count, packed]))
 
-    def rounded(self, offsets: Float64Array | float = 0.0) -> Moments:
+    def rounded(self, offsets: Float64Array | float = 0, positions: Mask | bool = False) -> Moments:
         """What to publish instead, see `coarse.py` and `constants.py`.
 
-        offsets: f64[g], what was subtracted from the readings.
+        offsets: f64[g], what was subtracted from the readings.  positions: the coordinates.
         """
-        constant = self._constants()
-        readings = round_constant(self.mean.astype(np.float64) + offsets)
-        steps = rounding_step(readings)
+        constant = self._constants(offsets, positions)
+        readings = round_constant(self.mean.astype(np.float64) + offsets, positions)
+        steps = rounding_step(readings, positions)
         # A constant input keeps its unit. With a larger step, it would then be far from 0.
         blur = np.minimum(np.where(steps > 1, steps, 0) ** 2, FLOAT32_MAX)
         mean, variance = round_moments(
@@ -103,12 +103,14 @@ class Moments:
         )
         return attrs.evolve(self, mean=mean, variance=variance)
 
-    def shows_constant(self, offsets: Float64Array | float = 0.0) -> bool:
-        """Whether it has a constant that `rounded` would change, as in entries of release 0.11."""
-        return bool((self.rounded(offsets).mean != self.mean)[self._constants()].any())
+    def shows_constant(self, offsets: Float64Array | float, positions: Mask | bool) -> bool:
+        """Whether it has a constant that `rounded` would change, as earlier releases stored."""
+        changes = self.rounded(offsets, positions).mean != self.mean
+        return bool(changes[self._constants(offsets, positions)].any())
 
-    def _constants(self) -> Mask:
-        return is_constant(self.mean.astype(np.float64), np.sqrt(self.variance, dtype=np.float64))
+    def _constants(self, offsets: Float64Array | float, positions: Mask | bool) -> Mask:
+        mean = self.mean.astype(np.float64) + offsets * positions
+        return is_constant(mean, np.sqrt(self.variance, dtype=np.float64), positions)
 
     def digest(self) -> bytes:
         """A hash of this entry, 8 bytes."""

@@ -32,7 +32,7 @@ class Sharing:
         agreement = context.agreement
         self.moments = MomentSet(agreement.groups, given=agreement.given_scale)
         self.pooled = agreement.pools_statistics
-        self._offsets = agreement.group_offsets
+        self._rounding = agreement.group_rounding
         saved = context.saved.model or context.saved.carried
         # A node that uses its own statistics takes them again: its readings may have changed.
         if saved is not None and self.pooled:
@@ -126,7 +126,7 @@ class Sharing:
         if self._is_hidden:
             self._exact = own
             return
-        published = own.rounded(self._offsets) if self.pooled else own
+        published = own.rounded(*self._rounding) if self.pooled else own
         known = self.moments.of(own.owner)
         if known is not None:
             # After a restart, only the rounded numbers are known.
@@ -134,7 +134,7 @@ class Sharing:
                 self._own = known
                 self._exact = self._exact or own
                 return
-            is_too_exact = self.pooled and known.shows_constant(self._offsets)
+            is_too_exact = self.pooled and known.shows_constant(*self._rounding)
             if not (is_too_exact or own.is_news(self._exact or known)):
                 return
         self._exact = own

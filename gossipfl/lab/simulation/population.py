@@ -325,7 +325,7 @@ class Population:
         for owner in moments.ranked(() if self.groups else owners):
             own = moments_of(self.split(int.from_bytes(owner, "big"))[0], owner, mode)
             if own is not None:
-                moments.add(own.rounded(self.manifest.group_offsets))
+                moments.add(own.rounded(*self.manifest.group_rounding))
                 if len(moments.entries()) == moments.limit:
                     break
         self._agreed = moments.entries()

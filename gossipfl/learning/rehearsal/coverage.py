@@ -61,7 +61,7 @@ class Coverage:
 
     def _without_vague(self, mean: Float32Array, deviation: Float32Array) -> Float32Array:
         """A device at the latitude 48.14 publishes 48.25. Its values do not hold at that place."""
-        error = rounding_step(mean + self.schema.input_offsets) / 2
+        error = rounding_step(mean + self.schema.input_offsets, self.schema.input_positions) / 2
         overlaps = (mean + error >= self.lowest) & (mean - error <= self.highest)
         is_own = (mean == self.lowest) & (mean == self.highest)
         is_vague = (deviation == 0) & overlaps & (error > self.tolerance) & ~is_own

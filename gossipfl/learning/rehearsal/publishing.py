@@ -57,16 +57,17 @@ def choose_published(
 def _with_rounded_constants(summary: Summary, schema: Schema) -> Summary:
     """The mean of an input or a value that is the same in all rows would be an exact reading."""
     mean = summary.mean.astype(np.float64)
-    varies = ~is_constant(mean, summary.deviation.astype(np.float64))
+    offsets = schema.input_offsets
+    positions = schema.input_positions
+    rounded = round_constant(mean + offsets, positions) - offsets
+    deviation = summary.deviation.astype(np.float64)
+    varies = ~is_constant(mean + offsets * positions, deviation, positions)
     slopes = summary.slopes * varies
     level = summary.level.astype(np.float64)
-    is_level = is_constant(level, np.abs(slopes).sum(1, dtype=np.float64))
-    if varies.all() and not is_level.any():
-        return summary
-    offsets = schema.input_offsets
+    is_level = is_constant(level, np.abs(slopes).sum(1, dtype=np.float64), is_coordinate=False)
     return evolve(
         summary,
-        mean=np.where(varies, mean, round_constant(mean + offsets) - offsets).astype(np.float32),
+        mean=np.where(varies, mean, rounded).astype(np.float32),
         variance=summary.variance * varies,
         loadings=summary.loadings * varies,
         level=np.where(is_level, _round_level(level, schema), level).astype(np.float32),

@@ -11,6 +11,7 @@ from attrs import Factory, evolve, frozen
 from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
@@ -102,7 +103,8 @@ def _with_coarse_scales(schema: Schema) -> Schema:
     """All members get them. With exact ones, the knots would be readings too."""
     targets = schema.target_scale
     if schema.has_measured_target and not schema.offsets:  # they are rounded as inputs
-        targets = tuple(public_scale(*each, is_coordinate=False) for each in targets)
+        named = zip(schema.target, targets, strict=False)
+        targets = tuple(public_scale(*each, is_coordinate(name)) for name, each in named)
     inputs = starmap(coarse_scale, schema.input_scale)
     return evolve(schema, input_scale=inputs, target_scale=starmap(coarse_scale, targets))
 

@@ -159,7 +159,11 @@ def with_noised_scales(schema: Schema, scales: dict[str, Pair]) -> Schema:
     knots: list[tuple[int, ...]] = []
     usual_knots = _normal_knots(usual_pieces(schema.width))
     for name, rule in schema.named_rules.items():
-        scale = public_scale(*scales.get(name, OF_STATE), is_coordinate=is_coordinate(name))
+        mean, deviation = scales.get(name, OF_STATE)
+        # Noise can make a deviation look larger, so a coordinate is always rounded.
+        is_position = is_coordinate(name)
+        mean, least = public_scale(mean, 0 if is_position else deviation, is_position)
+        scale = mean, max(deviation, least)
         own = {"number": [scale], "clock": [OF_CLOCK] * 2}.get(rule.kind, [])
         states = rule.width - len(own)
         of_inputs += own + [OF_STATE] * states

@@ -9,10 +9,12 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Mask
+from gossipfl.data.cells.coordinates import is_coordinate
 from gossipfl.data.cells.machines import sway_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
+from gossipfl.data.transforms.constants import round_constant
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED
 from gossipfl.tasks.anomaly_detection.detectors.history import find_last_fault
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
@@ -90,12 +92,14 @@ def fit_profile(
     profile = measure(errors, others, held=held_errors, least=least)
     if readings is None:
         return profile
+    means = typical(readings.states).astype(np.float64)
+    positions = np.array([*map(is_coordinate, schema.target)], np.bool_)
     return attrs.evolve(
         profile,
         threshold=max(BESIDE * profile.threshold, STEPS / len(profile.size) ** 0.5),
         readings=_as_known(readings, model),
         window=model.manifest.schema.windowing.length,
-        typical=typical(readings.states),
+        typical=np.where(positions, round_constant(means, positions), means).astype(np.float32),
     )
 
 

@@ -19,7 +19,11 @@ def outside_the_sample() -> Sharing:
     plain = SimpleNamespace(is_plain=lambda _: True)
     context = SimpleNamespace(
         agreement=SimpleNamespace(
-            groups=2, group_offsets=0.0, given_scale=None, pools_statistics=True, protection=plain
+            groups=2,
+            group_rounding=(0.0, False),
+            given_scale=None,
+            pools_statistics=True,
+            protection=plain,
         ),
         saved=SimpleNamespace(model=None, carried=None),
         own_key=OWNERS[LAST],

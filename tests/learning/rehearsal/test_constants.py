@@ -70,7 +70,7 @@ def test_a_rounded_constant_is_still_a_small_input(rng, reading):
     pool.add(statistics(rows))
     inputs = apply(pool.scale(), rows.features)
     assert np.abs(inputs[:, 1]).max() <= 0.75
-    assert not pool.entries()[0].shows_constant()
+    assert not pool.entries()[0].shows_constant(0, positions=False)
 
 
 def test_a_column_that_varies_keeps_its_scale(rng):
