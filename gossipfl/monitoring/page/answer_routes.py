@@ -1,6 +1,5 @@
 """The route `/answers`: what the device has answered beside what was measured, and its errors."""
 
-import json
 import math
 from collections.abc import Callable
 from typing import Any, Final
@@ -13,7 +12,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.answers.table import Answers
 from gossipfl.learning.quality import Basis, name_rows
-from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes
+from gossipfl.monitoring.page.messages import Request, Response, Routes, as_json
 
 # Answers in the curve of a target, and targets with a curve. More would not be legible.
 ROWS_SHOWN: Final = 160
@@ -40,8 +39,7 @@ def answer_routes(read: Callable[[], DeviceAnswers | None]) -> Routes:
 
     async def show(_: Request) -> Response:
         found = read()
-        body = json.dumps(found and describe_answers(found), separators=(",", ":"))
-        return Response(body.encode(), JSON, headers=CHANGING)
+        return as_json(found and describe_answers(found))
 
     return {("GET", "/answers"): show}
 

@@ -1,6 +1,5 @@
 """The routes that show a fleet: the page, its live changes, journals, metrics, and its health."""
 
-import json
 from http import HTTPStatus
 from typing import Final
 
@@ -23,6 +22,7 @@ from gossipfl.monitoring.page.messages import (
     Routes,
     Send,
     Stream,
+    as_json,
     say,
 )
 from gossipfl.monitoring.page.sentence import describe_fleet
@@ -135,8 +135,7 @@ class FleetRoutes:
 
     async def _show_notes(self, request: Request) -> Response:
         notes = self._fleet.notes(request.query.get("name", ""))[-NOTES_MAX:]
-        body = json.dumps([attrs.asdict(note) for note in notes]).encode()
-        return Response(body, JSON, headers=CHANGING)
+        return as_json([attrs.asdict(note) for note in notes])
 
     async def _show_metrics(self, _: Request) -> Response:
         return Response(write_metrics(self._fleet.view()).encode(), CONTENT_TYPE)

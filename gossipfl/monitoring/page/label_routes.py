@@ -1,6 +1,5 @@
 """The routes that list, give, correct and withdraw labels. The query has `name`, the machine."""
 
-import json
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Final
@@ -11,11 +10,11 @@ from gossipfl.errors import GossipFLError
 from gossipfl.fleet.fleet import Labelling
 from gossipfl.monitoring.page.messages import (
     CHANGING,
-    JSON,
     Handler,
     Request,
     Response,
     Routes,
+    as_json,
     say,
 )
 from gossipfl.monitoring.page.steering_routes import report
@@ -33,8 +32,7 @@ def label_routes(labelling: Labelling) -> Routes:
             labels = await labelling.labels(request.query.get("name", ""))
         except GossipFLError as error:
             return say(HTTPStatus.CONFLICT, str(error), *CHANGING)
-        body = json.dumps([attrs.asdict(each) for each in labels]).encode()
-        return Response(body, JSON, headers=CHANGING)
+        return as_json([attrs.asdict(each) for each in labels])
 
     def give(name: str, query: _Query) -> Awaitable[str]:
         return labelling.label(name, query.get("word", ""), *_stretch(query))

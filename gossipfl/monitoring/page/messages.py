@@ -1,5 +1,6 @@
 """What routes receive and return."""
 
+import json
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Final
@@ -61,3 +62,8 @@ Routes = Mapping[tuple[str, str], Handler]
 def say(status: HTTPStatus, text: str, *headers: tuple[str, str]) -> Response:
     """One line of text."""
     return Response(f"{text}\n".encode(errors="replace"), TEXT, status, headers)
+
+
+def as_json(content: object) -> Response:
+    """An answer that browsers do not cache."""
+    return Response(json.dumps(content, separators=(",", ":")).encode(), JSON, headers=CHANGING)

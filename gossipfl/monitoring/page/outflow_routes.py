@@ -1,10 +1,9 @@
 """The routes about what leaves a device. See `Disclosing` for both functions."""
 
-import json
 from collections.abc import Awaitable, Callable
 
 from gossipfl.common.json_records import to_json
-from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes
+from gossipfl.monitoring.page.messages import Request, Response, Routes, as_json
 from gossipfl.monitoring.page.steering_routes import report
 
 
@@ -14,7 +13,7 @@ def outflow_routes(
     """A table for `PageServer.serve`. The query of a change has `name`, and `key` to release it."""
 
     async def show(_: Request) -> Response:
-        return Response(json.dumps(to_json(await describe())).encode(), JSON, headers=CHANGING)
+        return as_json(to_json(await describe()))
 
     async def disclose(request: Request) -> Response:
         return await report(change(request.query.get("name", ""), request.query.get("key")))

@@ -4,19 +4,17 @@ All are POST, also those that only read. So the guard gives a picture only to a 
 change something, and not to a reverse proxy without a password, which can read the rest.
 """
 
-import json
 from base64 import b64encode
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Any
 
 from gossipfl.monitoring.page.messages import (
-    CHANGING,
-    JSON,
     Handler,
     Request,
     Response,
     Routes,
+    as_json,
     say,
 )
 from gossipfl.monitoring.page.steering_routes import report
@@ -30,7 +28,7 @@ def picture_routes(album: Album) -> Routes:
     async def list_cameras(request: Request) -> Response:
         cameras = album.cameras(request.query.get("name", ""))
         found = [_describe_camera(each) | {"kept_ms": album.kept(each)} for each in cameras]
-        return _as_json({"cameras": found, "problem": album.problem})
+        return as_json({"cameras": found, "problem": album.problem})
 
     async def show(camera: Camera, request: Request) -> Response:
         try:
@@ -40,7 +38,7 @@ def picture_routes(album: Album) -> Routes:
         if (found := await album.read(camera, time_ms)) is None:
             return say(HTTPStatus.NOT_FOUND, "The device does not have this picture.")
         usual = found.usual and _describe_shot(found.usual)
-        return _as_json(_describe_shot(found.shot) | {"usual": usual, "marks": found.marks})
+        return as_json(_describe_shot(found.shot) | {"usual": usual, "marks": found.marks})
 
     async def frame(camera: Camera, request: Request) -> Response:
         try:
@@ -77,7 +75,3 @@ def _describe_camera(camera: Camera) -> dict[str, Any]:
 
 def _describe_shot(shot: Shot) -> dict[str, Any]:
     return {"time_s": shot.time_s, "region": shot.region, "jpeg": b64encode(shot.jpeg).decode()}
-
-
-def _as_json(content: object) -> Response:
-    return Response(json.dumps(content).encode(), JSON, headers=CHANGING)

@@ -1,6 +1,5 @@
 """The route `/profile`: the answer over its most telling input, with the cluster and alone."""
 
-import json
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
@@ -10,7 +9,7 @@ from gossipfl.answers.assessing.profile import Profile
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import without_unit
-from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes
+from gossipfl.monitoring.page.messages import Request, Response, Routes, as_json
 
 # Own rows that are drawn as dots.
 DOTS_MAX: Final = 300
@@ -23,8 +22,7 @@ def profile_routes(read: Callable[[], Awaitable[Profile | None]]) -> Routes:
 
     async def show(_: Request) -> Response:
         profile = await read()
-        body = json.dumps(profile and describe_profile(profile), separators=(",", ":"))
-        return Response(body.encode(), JSON, headers=CHANGING)
+        return as_json(profile and describe_profile(profile))
 
     return {("GET", "/profile"): show}
 

@@ -1,6 +1,5 @@
 """The route `/timeline`: whether the cluster helps, and each device's error over time."""
 
-import json
 import math
 from collections import Counter
 from collections.abc import Sequence
@@ -10,15 +9,14 @@ from gossipfl.fleet.fleet import Fleet
 from gossipfl.fleet.timeline import Point, Timeline
 from gossipfl.fleet.view import FleetView, by_device
 from gossipfl.monitoring.page.fleet_gain import judge_cluster
-from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes
+from gossipfl.monitoring.page.messages import Request, Response, Routes, as_json
 
 
 def timeline_routes(fleet: Fleet, timeline: Timeline) -> Routes:
     """A table for `FleetRoutes`."""
 
     async def show(_: Request) -> Response:
-        body = json.dumps(describe_timeline(fleet.view(), timeline), separators=(",", ":"))
-        return Response(body.encode(), JSON, headers=CHANGING)
+        return as_json(describe_timeline(fleet.view(), timeline))
 
     return {("GET", "/timeline"): show}
 
