@@ -16,7 +16,7 @@ TARGETS = {
     "longer tail": lambda rng: rng.lognormal(0, 2, 2000),
     "rain": lambda rng: (rng.random(2000) < 0.1) * rng.exponential(3, 2000),
     "rare runs": lambda rng: np.where(rng.random(2000) < 0.1, 2000, rng.normal(1, 0.1, 2000)),
-    "standby": lambda rng: np.where(rng.random(2000) < 0.95, 2000, rng.normal(1, 0.1, 2000)),
+    "standby": lambda rng: np.where(rng.random(2000) < 0.95, rng.normal(1700, 200, 2000), 0.8),
     "rare stops": lambda rng: (rng.random(2000) < 0.8) * rng.normal(500, 50, 2000),
 }
 
