@@ -65,6 +65,8 @@ def _with_rounded_constants(summary: Summary, schema: Schema) -> Summary:
     slopes = summary.slopes * varies
     level = summary.level.astype(np.float64)
     is_level = is_constant(level, np.abs(slopes).sum(1, dtype=np.float64), is_coordinate=False)
+    if varies.all() and not is_level.any():
+        return summary
     return evolve(
         summary,
         mean=np.where(varies, mean, rounded).astype(np.float32),

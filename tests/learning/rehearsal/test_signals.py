@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.learning.rehearsal.coverage import Coverage
 from gossipfl.learning.rehearsal.publishing import choose_published
@@ -38,5 +39,6 @@ def test_a_known_class_lacks_in_a_form_that_own_rows_would_mistake(rng, fault, i
 def test_a_third_device_describes_a_class_only_in_a_new_form(rng, fault, published):
     preceding = [summaries_of(log(rng, (6, 0)), rng) for _ in range(2)]
     own = summaries_of(log(rng, fault), rng)
-    codec = SimpleNamespace(schema=PUMPS, classes=PUMPS.classes, capacity=9, encode=lambda _: b"")
+    schema = evolve(PUMPS, columns=200)
+    codec = SimpleNamespace(schema=schema, classes=PUMPS.classes, capacity=9, encode=lambda _: b"")
     assert {summary.label for summary in choose_published(codec, own, preceding, 1)} == published
