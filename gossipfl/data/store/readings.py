@@ -19,9 +19,9 @@ import numpy as np
 from gossipfl.common.files import read_start
 from gossipfl.common.local_time import timestamp
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cleaning.timeline import order
+from gossipfl.data.cleaning.timeline import is_reversed, order
 from gossipfl.data.cleaning.wide import lengthen
-from gossipfl.data.cursors.cursor import HISTORY_BYTES, Query, Rows
+from gossipfl.data.cursors.cursor import HISTORY_BYTES, PART_ROWS, Query, Rows
 from gossipfl.data.cursors.files import data_files, relatives
 from gossipfl.data.cursors.follower import FOLLOWED_MAX, Follower
 from gossipfl.data.format import FileFormat
@@ -82,7 +82,11 @@ class Tail(Follower):
                         yield attrs.evolve(each, is_appended=is_appended)
                 else:
                     table = load_one(cursor.path, selection, given)
-                    yield signals(Rows(table, 0, query.is_log(table)))
+                    is_log = query.is_log(table)
+                    # The signals of all rows would take several times the memory of the table.
+                    step = len(table) if is_reversed(table) else PART_ROWS
+                    for start in range(0, max(1, len(table)), step):
+                        yield signals(Rows(table.take(slice(start, start + step)), 0, is_log))
 
     def _first_s(self, query: Query, now_s: float, path: Path) -> float:
         with suppress(DataError, OSError):

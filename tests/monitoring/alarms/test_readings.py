@@ -1,5 +1,6 @@
 """Limits apply to the readings in a device's files, from the text of a rule to its message."""
 
+import gzip
 import json
 import os
 from datetime import UTC, datetime
@@ -15,6 +16,7 @@ from gossipfl.common.addresses import parse_data
 from gossipfl.config import NodeConfig
 from gossipfl.data.cleaning.codes import sudden_codes
 from gossipfl.data.schema_inference.choices import Choices
+from gossipfl.data.store.readings import Tail
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Board
@@ -322,3 +324,25 @@ def test_a_rule_watches_the_same_in_a_file_and_at_a_sensor(tmp_path, text, incre
     for data in (path, parse_data("stdin://")):
         (rule,) = open_rules(NodeConfig(data=data, alarm=(text,)), manifest)
         assert rule.watched == watched
+
+
+@pytest.mark.parametrize(("direction", "sizes"), [(1, [200, 100]), (-1, [300])])
+def test_a_compressed_file_is_judged_in_parts_unless_its_newest_row_comes_first(
+    tmp_path, monkeypatch, rng, direction, sizes
+):
+    parts = []
+    read = Tail.read
+
+    def noting(tail, now_s):
+        for signals in read(tail, now_s):
+            parts.append(signals.times)
+            yield signals
+
+    monkeypatch.setattr(Tail, "read", noting)
+    monkeypatch.setattr("gossipfl.data.store.readings.PART_ROWS", 200)
+    rows = [f"{at(second)},{rng.normal():.2f},{rng.normal():.2f}\n" for second in range(-300, 0)]
+    path = tmp_path / "log.csv.gz"
+    path.write_bytes(gzip.compress("".join(["time,x,y\n", *rows[::direction]]).encode()))
+    Node(path, "x>50").look(0)
+    assert [len(each) for each in parts] == sizes
+    assert np.concatenate(parts).tolist() == list(range(NOW_S - 300, NOW_S))
