@@ -72,7 +72,8 @@ def read_description(text: str) -> TrainedModel | None:
     """The reverse of `description`, or None. The scale and most parameters are placeholders."""
     try:
         fields = msgpack.unpackb(base64.b64decode(json.loads(text)), use_list=False)
-        body, packed, state, experience, codes, *_ = *fields, (), (), ()  # older files have fewer
+        padded: list[Any] = [*fields, (), (), ()]  # older files have fewer
+        body, packed, state, experience, codes = padded[:5]
         manifest = decode_manifest(body)
         if not isinstance(manifest, Manifest):
             return None
