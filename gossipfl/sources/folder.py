@@ -45,6 +45,8 @@ LOG_SCANS: Final = 6
 # Number of files whose newest rows stay in memory, as the context of windows.
 LOADED_MAX: Final = 64
 REFUSED_MAX: Final = 100
+# Files that check the order of names. Checking all would nearly double the time to read a folder.
+SAMPLED_MAX: Final = 32
 GAP: Final = (
     "{path} was replaced, emptied or deleted, so its last rows can be missing. Keep a rotated log "
     "in its folder, as in {path.name}.1 or {path.name}.1.gz"
@@ -250,7 +252,9 @@ class Folder:
             selection = self._builder.selection(self.format)
             self.format = with_common_format(new, selection, self.format)
             latest = max(now, key=lambda name: now[name].changed_ns)
-            due = in_time_order(self.path, due, latest, selection, self.format)
+            # Even steps could hit the same month of each day in names such as 31-01-2026.
+            drawn = np.random.default_rng(0).permutation(due)[:SAMPLED_MAX]
+            due = in_time_order(self.path, due, {latest, due[-1], *drawn}, selection, self.format)
         return due
 
     def _has_rest(self, name: str) -> bool:

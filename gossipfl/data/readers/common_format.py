@@ -7,7 +7,6 @@ of other days show it.
 import contextlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from random import Random
 from typing import Final
 
 from gossipfl.data.cleaning.recent import closer_order, is_symmetric
@@ -25,8 +24,6 @@ from gossipfl.errors import DataError
 # Bytes of a file that usually show its format.
 PART_BYTES: Final = 64 * 1024
 FILES_MAX: Final = 100
-# Files that check the order of names. Checking all would nearly double the time to read a folder.
-SAMPLED_MAX: Final = 32
 
 
 def with_common_format(
@@ -50,11 +47,9 @@ def with_common_format(
 
 
 def in_time_order(
-    folder: Path, names: Sequence[str], latest: str, selection: Selection, given: FileFormat
+    folder: Path, names: Sequence[str], sample: set[str], selection: Selection, given: FileFormat
 ) -> list[str]:
-    """Sorts files by their first rows. Undated ones keep their places.  latest: changed last."""
-    # Even steps could hit the same month of each day in names such as 31-01-2026.
-    sample = {latest, names[-1], *Random(0).sample(names, min(len(names), SAMPLED_MAX))}
+    """Sorts files by their first dates, unless the sample is in order. Undated files stay."""
     for checked in ([name for name in names if name in sample], names):
         times = {x: time_s for x in checked if (time_s := _first_s(folder / x, selection, given))}
         dated = sorted(times, key=times.__getitem__)
