@@ -13,7 +13,6 @@ from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing
 from gossipfl.gossip.mixing.training import LocalTraining
 from gossipfl.jobs.context import JobContext
-from gossipfl.jobs.training.chips import has_teaching_chip
 from gossipfl.jobs.training.remembering import Remembering
 from gossipfl.jobs.training.screening import REVIEW_ROUNDS
 from gossipfl.jobs.training.training_data import TrainingData
@@ -24,6 +23,7 @@ from gossipfl.learning.rehearsal.publishing import choose_published, topics_of
 from gossipfl.learning.rehearsal.summary import NO_CLASS, Summary
 from gossipfl.learning.trainer.training import Trainer
 from gossipfl.protocol.gossip.summaries import CONTENT_MAX, ENTRIES_MAX, TOPICS_MAX
+from gossipfl.protocol.wire.generation import serves_chip
 from gossipfl.runtime.context import Context
 
 # Rounds after a start in which the screening can find broken labels, before anything is published.
@@ -220,3 +220,18 @@ class Rehearsing:
         owners = {key[:OWNER_BYTES] for key in (*keys, self._context.own_key)}
         # Withdrawn statistics have the least count.
         return [x for x in statistics if x.owner not in owners and x.count > COUNT_MIN]
+
+
+def has_teaching_chip(peers: Peers) -> bool:
+    """Whether a member is a chip with rows. Only an exchange can show that it has none.
+
+    Beside one, a node adds no weight decay. A chip makes far fewer rounds than a node and
+    publishes no input statistics. Its summaries are coarse, and earlier firmware has none. So
+    nothing shows what the decay would erase.
+    """
+    for neighbour in peers.mesh.peers:
+        lacks_rows = 0 < neighbour.samples < COUNT_MIN
+        if serves_chip(neighbour.hello.instance, neighbour.key) and not lacks_rows:
+            return True
+    unlinked = (record for record in peers.records() if peers.mesh.find(record.id) is None)
+    return any(serves_chip(record.instance, record.certificate.public_key) for record in unlinked)

@@ -1,12 +1,15 @@
 """Runs all cases at all dates, and collects their findings."""
 
+import sys
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 
 import numpy as np
 from attrs import evolve, frozen
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
 from gossipfl.common.listing import join
 from gossipfl.lab.gains.cases import Losses, Tested, Trial, every_second
@@ -14,7 +17,6 @@ from gossipfl.lab.gains.evidence import Dated
 from gossipfl.lab.gains.findings import Case, CaseName, Device, Findings
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.inputs import find_revealing, find_summands
-from gossipfl.lab.gains.progress import show_runs
 from gossipfl.runtime.kernels import prepare_model, warm_kernels
 
 
@@ -123,3 +125,18 @@ def _measure(fleet: Fleet, *, is_share: bool) -> str:
         return "share of wrong classes"
     scale = ", in standard deviations" if len(targets) > 1 else ""
     return f"root mean squared error of {join(targets)}{scale}"
+
+
+def show_runs[Run](runs: Sequence[tuple[str, Run]], *, logs: bool) -> Generator[Run]:
+    """Yields each run while its label is shown.  logs: print lines if there is no terminal."""
+    console = Console(file=sys.stderr)
+    label_column = TextColumn("{task.description}", markup=False)
+    columns = BarColumn(bar_width=30), MofNCompleteColumn(), TimeElapsedColumn(), label_column
+    is_hidden = not console.is_terminal
+    with Progress(*columns, console=console, transient=True, disable=is_hidden) as bar:
+        task = bar.add_task("", total=len(runs))
+        for done, (label, run) in enumerate(runs):
+            bar.update(task, description=label, completed=done)
+            if logs and is_hidden:
+                print(f"run {done + 1} of {len(runs)}: {label}", file=sys.stderr, flush=True)
+            yield run

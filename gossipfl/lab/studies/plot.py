@@ -4,7 +4,7 @@ import json
 import math
 import statistics
 import textwrap
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,7 +13,6 @@ from attrs import frozen
 
 from gossipfl.lab.studies.extras import load_extra
 from gossipfl.lab.studies.history import Histories, History, Quantity, Values
-from gossipfl.lab.studies.looks import Look, choose_looks
 from gossipfl.lab.studies.study import Case, Study
 
 WIDTH_IN = 11.0
@@ -34,6 +33,11 @@ UNDATED: Final = {".svg": {"Date": None}, ".pdf": {"CreationDate": None}}
 BAND_MIN: Final = 3
 # Student's t for a 95 % confidence interval, by degrees of freedom from 1 on. Then 1.96 + 2.5 / n.
 T_95: Final = (12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26)
+# Paul Tol's bright scheme, which readers with colour blindness can tell apart.
+COLOURS: Final = ("#4477aa", "#ee6677", "#228833", "#aa3377", "#ccbb44", "#66ccee", "#777777")
+DASHES: Final = ("-", "--", ":", "-.")
+SHAPES: Final = "os^DvPX*<>"
+MARKERS_A_CURVE: Final = 5
 
 
 @frozen
@@ -216,3 +220,50 @@ def _uncertainty(values: Sequence[float]) -> float:
     degrees = len(values) - 1
     t = T_95[degrees - 1] if degrees <= len(T_95) else 1.96 + 2.5 / degrees
     return t * statistics.stdev(values) / math.sqrt(len(values))
+
+
+@frozen(kw_only=True)
+class Look:
+    """number: of the curve in its figure. It selects a marker, so curves differ in grey too."""
+
+    number: int
+    colour: str
+    dashes: str
+
+    def line(self) -> dict[str, Any]:
+        """The keywords for `plot` of matplotlib, without markers."""
+        return {"color": self.colour, "linestyle": self.dashes}
+
+    def marked(self, points: int) -> dict[str, Any]:
+        """The same with markers. Curves that overlap have them at different points."""
+        step = 1 if points < MARKERS_A_CURVE else max(2, points // MARKERS_A_CURVE)
+        return self.line() | _marker(self.number) | {"markevery": (self.number % step, step)}
+
+
+def choose_looks(families: Mapping[str, tuple[Hashable, Hashable]]) -> dict[str, Look]:
+    """A look for each curve, by its name.
+
+    families: the family of each curve, such as its algorithm, and its variant, such as its
+        topology. The curves of a family share a colour, and those of a variant share their dashes.
+    """
+    colours = [*dict.fromkeys(family for family, _ in families.values())]
+    dashes = [*dict.fromkeys(variant for _, variant in families.values() if variant)]
+    looks = {}
+    for number, (name, (family, variant)) in enumerate(families.items()):
+        dash = dashes.index(variant) if variant else 0
+        looks[name] = Look(
+            number=number,
+            colour=COLOURS[colours.index(family) % len(COLOURS)],
+            dashes=DASHES[(dash if dashes else number) % len(DASHES)],
+        )
+    return looks
+
+
+def _marker(number: int) -> dict[str, Any]:
+    """Filled shapes come first, then hollow ones, and then numbers."""
+    lap, place = divmod(number, len(SHAPES))
+    if lap == 0:
+        return {"marker": SHAPES[place], "markersize": 6}
+    if lap == 1:
+        return {"marker": SHAPES[place], "markersize": 6, "markerfacecolor": "white"}
+    return {"marker": f"${number + 1}$", "markersize": 11, "markeredgewidth": 0}

@@ -1,7 +1,11 @@
 """Runs a swarm until it has converged."""
 
-from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Final
+import json
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
 
 import trio
 from attrs import evolve
@@ -13,10 +17,10 @@ from gossipfl.lab.swarm.absences import Absences, ChurnPlan
 from gossipfl.lab.swarm.evaluation import Scores, View, slowest_rounds
 from gossipfl.lab.swarm.liveview import POLL_S, ProgressView
 from gossipfl.lab.swarm.member import Member
-from gossipfl.lab.swarm.record import Recorder, Result, list_absent
-from gossipfl.lab.swarm.rounds import read_rounds
+from gossipfl.lab.swarm.record import Point, Recorder, Result, list_absent, means_by_rows
 from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.learning.divergence import LASTING
+from gossipfl.runtime.eventlog import former_log
 from gossipfl.transports.fault_scripts.events import (
     Clock,
     Event,
@@ -40,6 +44,7 @@ PATIENCE_ROUNDS: Final = 40
 STUCK_S: Final = 25.0
 # The same for a run in which the training of all nodes fails.
 FAILING_S: Final = 10.0
+Metrics = dict[str, float]
 
 
 class Convergence:
@@ -223,3 +228,34 @@ async def run_script(
                 async with trio.open_nursery() as nursery:
                     for number in event.nodes:
                         nursery.start_soon(do, swarm.members[number], event)
+
+
+def read_rounds(members: Sequence[Member], curve: Sequence[Point]) -> list[dict[str, Any]]:
+    """For each round, the scores of the nodes that have made it, and their means by rows.
+
+    They come from the nodes' events, because the curve is sampled by time, and misses rounds.
+    The list ends with the slowest node, because later means would be of the faster ones only.
+    """
+    rows = defaultdict[str, dict[str, int]](dict)
+    for look in (look for point in curve for look in point.nodes):
+        rows[look.name] |= {"loss": look.weight, "accuracy": look.weight} | look.metric_rows
+    rounds = defaultdict[int, dict[str, Metrics]](dict)
+    for member in members:
+        for log in former_log(member.events), member.events:
+            for number, scores in _scores(log):
+                rounds[number][member.name] = scores
+    return [
+        {"round": number, "mean": means_by_rows((nodes[x], rows[x]) for x in nodes), "nodes": nodes}
+        for number, nodes in sorted(rounds.items())
+        if number <= curve[-1].rounds
+    ]
+
+
+def _scores(log: Path) -> Iterator[tuple[int, Metrics]]:
+    with suppress(FileNotFoundError), log.open(encoding="utf-8") as lines:
+        for line in lines:
+            with suppress(ValueError):  # a node that was killed can leave half a line
+                if (event := json.loads(line))["event"] == "round":
+                    usual = {"loss": event["validation_loss"], "accuracy": event["accuracy"]}
+                    known = {name: x for name, x in usual.items() if x is not None}
+                    yield event["round"], known | event.get("metrics", {})

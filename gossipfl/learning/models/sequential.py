@@ -6,9 +6,9 @@ Sequential(GRU(32), LayerNorm(), Dense(6), shape=(50, 9), loss="cross-entropy")
 import contextlib
 import itertools
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cached_property, lru_cache
-from typing import Literal
+from typing import Final, Literal
 
 import numpy as np
 from attrs import frozen
@@ -17,7 +17,6 @@ from numpy.typing import NDArray
 from gossipfl.data.transforms.targets import TargetScale
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
-from gossipfl.learning.models.joining import joined
 from gossipfl.learning.models.layers import Bound, Dense, Layer, ReLU, Shape, Tensor
 from gossipfl.learning.models.layers.base import SIZE_MAX, positive
 from gossipfl.learning.models.plan import Plan, Planner, target_width
@@ -34,6 +33,9 @@ LOSSES: dict[str, int] = {
     "huber": layout.HUBER,
 }
 VALUE_LOSSES = ("squared-error", "huber")
+# Positions of the smallest squares for which this is faster. Adding single positions to the
+# gradient of an image takes up to three times as long as a dense product.
+POSITIONS_MIN: Final = 3
 
 
 @frozen(init=False, slots=False)
@@ -236,3 +238,41 @@ def natural_shape(layers: Iterable[Layer], shape: Shape) -> Shape:
 def perceptron(hidden: Iterable[int]) -> tuple[Layer, ...]:
     """The hidden layers of a multilayer perceptron: Dense and ReLU for each width."""
     return tuple(layer for width in hidden for layer in (Dense(width), ReLU()))
+
+
+def joined(layers: Sequence[Bound]) -> list[Bound]:
+    """Joins layers that one kernel computes faster than several. Not in models with rounding.
+
+    A convolution, a maximum over squares and a ReLU become one row of the plan. ReLU and the
+    maximum can change places, because neither result nor gradient depends on their order.
+    """
+    if any(layer.kind == layout.FAKE_QUANTISE for layer in layers):
+        return list(layers)
+    found: list[Bound] = []
+    place = 0
+    while place < len(layers):
+        part = layers[place : place + 1 + _following(layers[place : place + 3])]
+        found.append(_join(part) if len(part) > 1 else part[0])
+        place += len(part)
+    return found
+
+
+def _following(layers: Sequence[Bound]) -> int:
+    """The number of layers that can be joined with the first one."""
+    first, *kinds = (layer.kind for layer in layers)
+    if first != layout.CONVOLUTION or layout.MAX_POOL not in kinds:
+        return 0
+    pool = layers[1 + kinds.index(layout.MAX_POOL)]
+    if math.prod(pool.geometry[2:4]) < POSITIONS_MIN:
+        return 0
+    if set(kinds) == {layout.MAX_POOL, layout.RELU}:
+        return 2
+    return 1 if pool is layers[1] else 0
+
+
+def _join(layers: Sequence[Bound]) -> Bound:
+    first = layers[0]
+    pool = next(layer for layer in layers if layer.kind == layout.MAX_POOL)
+    floor = int(any(layer.kind == layout.RELU for layer in layers))
+    geometry = (*first.geometry, *pool.geometry[2:4], floor)
+    return Bound(layout.POOLED, pool.shape, first.tensors, geometry)

@@ -7,11 +7,11 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.quality.order import coarseness
-from gossipfl.kernels.reference.quick import LOGIT_STEP, SLIPS
+from gossipfl.kernels import engine
+from gossipfl.kernels.reference.quick import LOGIT_STEP, SIZE_ROWS, SLIPS
 from gossipfl.learning.quick.changes import Changes
 from gossipfl.learning.quick.filters import FILTERS, Filters
 from gossipfl.learning.quick.grid import Grid
-from gossipfl.learning.quick.sizes import Sizes
 
 NOTHING, CHANGES, FIRST_FILTER = range(3)
 # Each row is predicted from the states of this many lessons before it.
@@ -21,6 +21,8 @@ TYPO_ROWS: Final = 50
 # Single lessons after which the past states are copied to make room.
 SPARE_ROWS: Final = 16
 _PLACES: Final = HORIZONS[-1] - np.array(HORIZONS)  # among the past states
+# The prior counts like one exact row with a change of this many median errors.
+PRIOR_ERRORS: Final = 15.0
 
 
 @frozen(eq=False)
@@ -172,3 +174,25 @@ def _deviations(targets: Float64Array) -> Float64Array:
         measured = _limited(targets, count).std(0)
         deviations = np.where(measured > 1e-9 * level, measured, deviations)
     return deviations
+
+
+class Sizes:
+    """A ridge regression of the model's errors on the changes, with one factor for each value.
+
+    It refines their size, because their shifts lie a quarter apart. Otherwise the filters would
+    make up the difference. They would keep the weight that this earns them after the change has
+    passed, and then only follow noise.
+    """
+
+    def __init__(self, errors: Float64Array, columns: int) -> None:
+        """errors: f64[n, outputs] of earlier rows."""
+        usual = np.sort(np.abs(errors), axis=0)[len(errors) // 2]
+        self._prior = np.square(PRIOR_ERRORS * usual) + 1e-30
+        self._places = np.zeros((0, columns))
+        self._errors = errors[:0]
+
+    def refine(self, heights: Float64Array, places: Float64Array, errors: Float64Array) -> None:
+        """Scales those of `Changes.learn` in place.  errors: f64[n, outputs]."""
+        self._places = np.concatenate([self._places[-SIZE_ROWS:], places])
+        self._errors = np.ascontiguousarray(np.concatenate([self._errors[-SIZE_ROWS:], errors]))
+        engine.quick().refine_sizes(self._places, self._errors, self._prior, heights)

@@ -1,6 +1,7 @@
 """Shows a node in Home Assistant, through the MQTT broker that both use."""
 
 import hashlib
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,6 @@ from gossipfl.fleet.home_assistant import (
     STATUS_TOPIC,
 )
 from gossipfl.monitoring.home_assistant.call_topics import CallTopics
-from gossipfl.monitoring.home_assistant.command_queue import CommandQueue
 from gossipfl.monitoring.home_assistant.reach import Reach
 from gossipfl.monitoring.home_assistant.shown import ShownNode
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
@@ -27,6 +27,7 @@ from gossipfl.runtime.mqtt.broker import Broker, is_plain, read_password
 from gossipfl.runtime.mqtt.client import Client
 from gossipfl.runtime.mqtt.session import BrokerSession, NotTrusted
 from gossipfl.runtime.service import running
+from gossipfl.tasks.live.entities import PRESSED
 
 # Seconds between two looks at the node, or less if it looks for new rows more often. Only changes
 # are sent.
@@ -43,6 +44,9 @@ OUTAGE: Final = "mqtt"
 _UNTRUSTED_ADVICE: Final = "The node connects as soon as it can verify the broker's certificate."
 # The longest message is a call with its topic.
 _PACKET_BYTES_MAX: Final = CALL_BYTES_MAX + 1024
+# Commands that wait for the present one. Further ones are dropped.
+COMMANDS_MAX: Final = 32
+UNAVAILABLE: Final = "Refused: the node was loading a new model: try again"
 
 
 class HomeAssistant:
@@ -252,3 +256,27 @@ def make_broker(config: NodeConfig) -> Broker:
         authority=config.mqtt_authority,
         plain=is_plain(config.mqtt, config.mqtt_plain, config.mqtt_authority),
     )
+
+
+class CommandQueue:
+    """Commands from the broker, such as labels. They wait here while a node replaces its agent.
+
+    answers: to the newest command for each machine, by its name.
+    """
+
+    def __init__(self) -> None:
+        self.answers: dict[str, str] = {}
+        self._arrived, self._waiting = trio.open_memory_channel[tuple[str, Published]](COMMANDS_MAX)
+
+    def take(self, machine: str, message: Published) -> None:
+        """A stored command has been carried out before, or was meant for an earlier event."""
+        is_text = message.topic.endswith(("/label", "/alarm")) and message.payload.strip()
+        if not message.retained and (is_text or message.payload == PRESSED.encode()):
+            with suppress(trio.WouldBlock):
+                self._arrived.send_nowait((machine, message))
+
+    async def run(self, obey: Callable[[Published], Awaitable[str]], when_ready: WhenReady) -> None:
+        """Carry out commands in their order, until cancelled."""
+        async for machine, message in self._waiting:
+            answer = await when_ready(partial(obey, message))
+            self.answers[machine] = answer if isinstance(answer, str) else UNAVAILABLE

@@ -3,7 +3,8 @@
 import json
 import math
 import zlib
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 
@@ -14,13 +15,12 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.data.cells.plain_words import in_words, way_of
+from gossipfl.data.cells.plain_words import SignalColumn, in_words, parse_signal_column, way_of
+from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.fleet.view import Limit, SensorView
 from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes, say
-from gossipfl.monitoring.page.newest import SHOWS_READINGS, find_sensors
-from gossipfl.monitoring.page.spectrograms import find_spectrograms
 from gossipfl.tasks.expected_range import expected_range, hour_of
 from gossipfl.tasks.live.deviations import compared, describe_change
 from gossipfl.tasks.live.predictions import Episode, is_finding
@@ -36,6 +36,8 @@ TIME_MAX_S: Final = 1e11
 # Significant digits, or as many of a column's spread if it is far from zero.
 DIGITS: Final = 4
 _GZIP: Final = 31  # window bits of zlib that select this format
+# The curves of other kinds show what a row has added.
+SHOWS_READINGS: Final = ("level", "state", "angle", "diagnostic")
 
 
 @frozen(kw_only=True, eq=False)
@@ -237,3 +239,69 @@ def _rounded(lanes: dict[str, NDArray[np.float64]]) -> dict[str, list[float | No
         ]
         for key, each in lanes.items()
     }
+
+
+@frozen(kw_only=True)
+class Spectrogram:
+    """One channel of a microphone or an accelerometer, whose bands the page draws as one picture.
+
+    place: the sensor and its channel, if they have names.
+    bands: by ascending frequency.  totals: the level and the peak of the whole signal.
+    """
+
+    place: str
+    bands: tuple[SignalColumn, ...]
+    totals: tuple[SignalColumn, ...]
+
+
+def find_spectrograms(names: Iterable[str]) -> list[Spectrogram]:
+    """Those among these columns. A single band remains a curve."""
+    by_place = defaultdict(list)
+    for column in filter(None, map(parse_signal_column, names)):
+        by_place[column.place].append(column)
+    spectrograms = []
+    for place, columns in by_place.items():
+        bands = [column for column in columns if column.edges_hz]
+        bands.sort(key=lambda band: band.edges_hz)
+        totals = tuple(column for column in columns if not column.edges_hz)
+        if len(bands) > 1:
+            spectrograms.append(Spectrogram(place=place, bands=tuple(bands), totals=totals))
+    return spectrograms
+
+
+@frozen
+class CurveSensor:
+    """The sensor of a curve, whose present reading is newer than the last row.
+
+    name: see `SensorView`.  factor, offset: from its unit to that of the curve.
+    """
+
+    name: str
+    factor: float
+    offset: float
+
+    def convert(self, value: float) -> float:
+        return value * self.factor + self.offset
+
+
+def find_sensors(
+    curves: Curves, sensors: Mapping[str, SensorView]
+) -> dict[str, tuple[CurveSensor, float | None]]:
+    """For the name of a curve: its sensor, and the present reading if that is a number or a switch.
+
+    sensors: by the cluster's name of their column.
+    """
+    names = Names(curves.names)
+    found = {}
+    for column, sensor in sensors.items():
+        name = names.find(column) or names.find(without_unit(column))
+        if name is None:
+            continue
+        place = curves.names.index(name)
+        scale = conversion(sensor.unit, curves.units[place])
+        if scale is None or curves.kinds[place] not in SHOWS_READINGS:
+            continue
+        own = CurveSensor(sensor.name, *scale)
+        is_number = sensor.value is not None and not isinstance(sensor.value, str)
+        found[name] = own, own.convert(float(sensor.value or 0)) if is_number else None
+    return found

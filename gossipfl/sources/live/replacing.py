@@ -1,5 +1,6 @@
 """Asks the owner about replaced and renamed sensors, and carries out the answers."""
 
+import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -10,18 +11,20 @@ from attrs import evolve
 
 from gossipfl.common.listing import join
 from gossipfl.common.suggestion import suggest
+from gossipfl.data.cells.units import scale_between
+from gossipfl.data.readers.recorded import is_recorded
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.succession import Succession
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer
-from gossipfl.sources.live.carry_over import days_with, read_as
 from gossipfl.sources.live.columns import RecordedColumn
-from gossipfl.sources.live.day import Line
+from gossipfl.sources.live.day import Day, Line, day_name
 from gossipfl.sources.live.expiry import VALID_MIN_S
 from gossipfl.sources.live.likely import ANSWER_S, Census, likely_pairs, misfit, pending_pairs
 from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.recording import read_note
+from gossipfl.sources.live.rows import cell_text
 from gossipfl.sources.live.successors import ENTRIES_MAX, SUCCESSORS, Successors
 from gossipfl.sources.live.table import RENAMED
 from gossipfl.sources.live.tracks import Track
@@ -237,3 +240,24 @@ class Replacements:
                 if heir is not None and not self._obstacle(track, heir):
                     found[track.name] = f"{after}.{key}"
         return found
+
+
+def days_with(folder: Path, own: RecordedColumn) -> list[Path]:
+    """The files in which a successor can have recorded under its own name. It blocks."""
+    with suppress(OSError):
+        names = sorted(filter(is_recorded, os.listdir(folder)))
+        return [folder / each for each in names if each >= day_name(own.first_seen_s)]
+    return []
+
+
+def read_as(path: Path, own: RecordedColumn, column: RecordedColumn) -> list[Line]:
+    """The cells of `own` under the heading and in the unit of `column`. It blocks."""
+    factor, offset = scale_between(own.unit, column.unit) or (1.0, 0.0)
+    found: list[Line] = []
+    with suppress(OSError, ValueError):  # the owner has deleted or edited the file
+        for time_s, cells in Day.decode(path.read_bytes()).lines():
+            cell = cells.get(own.heading) or cells.get(own.name)
+            if cell and (factor, offset) != (1.0, 0.0):
+                cell = cell_text(float(cell) * factor + offset)
+            found += [(time_s, {column.heading: cell})] if cell else []
+    return found

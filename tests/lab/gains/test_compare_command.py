@@ -13,7 +13,7 @@ from gossipfl.cli.compare import command
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.lab.gains.progress import show_runs
+from gossipfl.lab.gains.comparison import show_runs
 from gossipfl.tasks.holdout import Holdout
 from tests.data.recordings.files import write_wav
 from tests.lab.gains.device_files import home, hours, pump, write_folder, write_joined, write_table

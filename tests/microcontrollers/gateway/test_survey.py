@@ -7,7 +7,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.memory import PAST_MAX
-from gossipfl.microcontrollers.gateway.summaries.memory import ChipMemory
+from gossipfl.microcontrollers.gateway.summaries.publisher import ChipMemory
 from gossipfl.microcontrollers.gateway.summaries.survey import PAUSE_ROUNDS, Survey
 from gossipfl.protocol.devices.messages import NO_SUMMARY, SummaryPart
 

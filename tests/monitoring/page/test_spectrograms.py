@@ -1,6 +1,6 @@
 """Which columns the page draws as one picture."""
 
-from gossipfl.monitoring.page.spectrograms import find_spectrograms
+from gossipfl.monitoring.page.curve_routes import find_spectrograms
 
 
 def test_each_channel_with_several_bands_has_them_in_numeric_order() -> None:

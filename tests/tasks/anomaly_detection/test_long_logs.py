@@ -13,7 +13,7 @@ from gossipfl.data.store.examples import GrowingFile
 from gossipfl.data.table import Column, Table, number_column
 from gossipfl.data.windows import Windowing
 from gossipfl.tasks.anomaly_detection import long_logs
-from gossipfl.tasks.forecasting import dense
+from gossipfl.tasks.forecasting import readings as forecasting
 from gossipfl.tasks.forecasting.builder import table_series
 from gossipfl.tasks.registry import task_of
 
@@ -95,8 +95,8 @@ def test_merged_rows_of_a_fast_logger_give_the_same_history(monkeypatch, kind):
         kinds=[("value", kind)],
     )
     exact = table_series(table, schema, PLAIN)
-    monkeypatch.setattr(dense, "EXACT_ROWS", 1000)
-    timeline, _ = dense.merged_rows(order_all(table)[0], 1800.0, {"value": kind})
+    monkeypatch.setattr(forecasting, "EXACT_ROWS", 1000)
+    timeline, _ = forecasting.merged_rows(order_all(table)[0], 1800.0, {"value": kind})
     assert len(timeline.table) < len(table) / 3
     merged = table_series(table, schema, PLAIN)
     assert merged.first == exact.first

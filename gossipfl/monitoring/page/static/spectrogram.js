@@ -26,7 +26,7 @@ export class Spectrogram extends Chart {
     this.element.append(this.key);
   }
 
-  /** The first argument is one of spectrograms.py.  columns: those of `Chart`, by name. */
+  /** The first argument is a `Spectrogram` of curve_routes.py.  columns: those of `Chart`, by name. */
   set({ place, bands, totals }, grid, columns) {
     // The highest level of a point keeps a short noise visible in a month.
     const withLevels = (part) => {

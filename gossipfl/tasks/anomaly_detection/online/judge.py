@@ -1,6 +1,7 @@
 """Scores a machine's new rows with its profiles, and joins the anomalous ones to events."""
 
 import math
+from copy import deepcopy
 from functools import partial
 from typing import Final
 
@@ -13,9 +14,13 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.store.recent import Recent
 from gossipfl.tasks.anomaly_detection.detectors.detector import Scores
 from gossipfl.tasks.anomaly_detection.detectors.forecasts import forecast_errors
+from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
+from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
 from gossipfl.tasks.anomaly_detection.detectors.scorer import (
     Scorer,
     context_rows,
+    count_width,
+    counted,
 )
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 from gossipfl.tasks.anomaly_detection.online import changes
@@ -30,7 +35,6 @@ from gossipfl.tasks.anomaly_detection.online.phase import (
     ANY_YOUNG,
 )
 from gossipfl.tasks.anomaly_detection.online.profiles import Profiles
-from gossipfl.tasks.anomaly_detection.online.repeats import RunningRepeats
 from gossipfl.tasks.anomaly_detection.online.stored import Stored
 from gossipfl.tasks.anomaly_detection.online.stretch import LASTS, NewRows, ScoredStretch
 from gossipfl.tasks.anomaly_detection.online.together import Together, discounted
@@ -173,3 +177,37 @@ class Judge:
         scores = Scorer(profile).scores(errors, measured.lanes, measured.whole)
         is_unknown = lasts(scores.is_anomaly, LASTS) | np.isnan(errors).all(axis=1)
         return np.where(is_unknown, np.nan, 0.0)[new - first, None]
+
+
+class RunningRepeats:
+    """Counts repeated readings across looks, because a sensor can be frozen for longer than a file.
+
+    It has the counts from before the rows of the last look and from after them.
+    """
+
+    def __init__(self) -> None:
+        self._counted: list[tuple[float, Repeats]] = []  # each with the Unix time of its last row
+        self._cuts: list[float] | None = None  # for which the stays were counted
+
+    def before(self, profile: NormalProfile, recent: Recent, first: int) -> Repeats:
+        """The repeats before the example at this place."""
+        assert isinstance(recent.observed, Measured)
+        start = 0
+        times = recent.times
+        repeats = Repeats(count_width(profile))
+        cuts = [] if profile.readings is None else profile.readings.stays.cuts.tolist()
+        if cuts != self._cuts:
+            self._counted = [(-math.inf, deepcopy(repeats))] * 2
+            self._cuts = cuts
+        for until_s, counter in self._counted:
+            if times is not None and until_s < times[first]:
+                start = int((times <= until_s).sum())
+                repeats = deepcopy(counter)
+        repeats.count(counted(profile, recent.observed.lanes[start:first]))
+        if times is not None:
+            self._counted[0] = float(np.nextafter(times[first], -math.inf)), deepcopy(repeats)
+        return repeats
+
+    def keep(self, until_s: float, repeats: Repeats) -> None:
+        """Take what `before` returned, once it has counted the rows up to a Unix time."""
+        self._counted[1] = until_s, repeats
