@@ -60,6 +60,7 @@ def test_code_is_mapped_from_disk_if_memory_files_are_not_available(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(executable, "_CLOSE_ON_EXEC", -1)  # flags that the system refuses
+    monkeypatch.setattr(executable, "mapped", [])  # or later tests could not compile
     library = executable.ctypes.CDLL(None, use_errno=True)
     start = executable.place(4096, lambda _: b"before")
     executable._map_file(library, start, b"after!")
