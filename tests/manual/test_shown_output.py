@@ -54,7 +54,20 @@ PROGRAMS: Final = {
         "arecord",
         "kubectl",
     ),
-    *("cd", "chmod", "curl", "export", "git", "mkdir", "podman", "scp", "ssh", "sudo", "tar", "watch"),
+    *(
+        "cd",
+        "chmod",
+        "curl",
+        "export",
+        "git",
+        "mkdir",
+        "podman",
+        "scp",
+        "ssh",
+        "sudo",
+        "tar",
+        "watch",
+    ),
     *("./scripts/firmware", "./scripts/install", "./scripts/setup", "scripts/wheel"),
 }
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these

@@ -82,7 +82,8 @@ def without_readings(rule: ColumnRule, finding: Finding) -> ColumnRule:
     if is_constant(mean - rule.offset if has_offset else mean, deviation, is_position):
         usual = float(round_constant(mean, is_position))
     else:
-        usual, _ = coarse_scale(float(mean), float(deviation))
+        usual, spread = coarse_scale(float(mean), float(deviation))
+        usual = usual or spread / 64  # 0 would count as the owner's choice, see `fit_imputer`
     offset = float(round(usual)) if has_offset else 0.0
     fill = rule.fill + rule.offset if rule.is_fill_given else usual
     return attrs.evolve(rule, fill=fill - offset, offset=offset)
