@@ -24,7 +24,10 @@ def find_repetitions(readings: Float32Array, targets: Float64Array, files: Float
     is_from_earlier_file: Mask = files[find_first([keys], [keys])] != files
     is_in_run = find_repeated_runs(keys, RUN, is_varied) & is_from_earlier_file
     # The target makes more rows fine, but a later export can have corrected it.
-    return is_in_run | find_copies(readings, targets) | find_copies(readings, targets[:, :0])
+    is_copy = find_copies(readings, targets) | find_copies(readings, targets[:, :0])
+    if np.count_nonzero(is_copy) < RUN:  # within one file, a few equal rows can be chance
+        is_copy &= is_from_earlier_file
+    return is_in_run | is_copy
 
 
 def are_repetitions(train: Dataset, held: Dataset | None) -> Mask:

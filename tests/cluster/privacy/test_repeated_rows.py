@@ -70,3 +70,9 @@ def test_a_repetition_counts_for_its_batch_and_no_later_one_reads_it(rng):
     new_rows.enter(present, batch, 0.0, 1000)
     merged = Present.of({"": exported(readings, [*range(400), *range(600)])}, {})
     assert not new_rows.plan(merged, may_be_edited=True).chosen.any()
+
+
+def test_a_few_equal_rows_are_chance_in_one_file_and_copies_in_another(rng):
+    table = whole(rng)
+    assert not are_repetitions(exported(table, [*range(600), 7, 42]), None).any()
+    assert np.count_nonzero(are_repetitions(exported(table, [*range(600)], [7, 42]), None)) == 2
