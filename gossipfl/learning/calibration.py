@@ -27,7 +27,7 @@ from gossipfl.learning.independence import independence_of
 LEAD_STEP: Final = 0.25
 LEADS: Final = LEAD_STEP * (np.arange(160) + 0.5)
 # Natural logarithms of the temperatures that are compared. Before any row is counted, they are
-# normally distributed around 0 (scripts/bench/tables calibration).
+# normally distributed around 0.
 LOGARITHMS: Final = np.linspace(-1.2, 3.5, 95)
 # A cross-validation counts at most as this number of rows, so that later rows soon outweigh it.
 VALIDATED_ROWS_MAX: Final = 100

@@ -28,7 +28,7 @@ def unsuited_warning(sensor: str, kind: ColumnKind) -> str | None:
 
 
 def forecast_manifest(name: str, forecast: ChipForecast, seed: int = 0) -> Manifest:
-    """Its settings are tuned with `scripts/bench/microcontrollers firmware --temperatures`.
+    """Its settings are tuned with `scripts/bench/microcontrollers --temperatures`.
 
     Chips scale their examples themselves, so one linear model suits a room and a boiler. At first
     it predicts almost no change, which is "the same as now".

@@ -22,7 +22,7 @@ _FORMATS: Final = (
 _GUIDES: Final = "docs/guides/installation.md", "docs/guides/deployment.md", "scripts/wheel"
 # What is tested, if that is not the folder of the same name in the package. The first match counts.
 SUBJECTS: Final = {
-    "tests/bench/": ("scripts/bench/", "scripts/last_release/costs/"),
+    "tests/bench/": ("scripts/bench/",),
     "tests/compatibility/": (*_FORMATS, "gossipfl/answers/", "gossipfl/cluster/", "gossipfl/api/"),
     "tests/deploy/test_aarch64.py": (
         *("gossipfl/kernels/", "scripts/machine_code.py", "scripts/wheel"),

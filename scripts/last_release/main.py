@@ -1,7 +1,6 @@
 """Finds what the last release did better than this checkout.
 
 fleets   measures the errors of both packages on each real fleet, in each case of that benchmark
-costs    measures time, bytes and memory of both packages; it runs only with --only
 figures  names the recorded figures that were not measured since the release, and never fails
 
 Fix each difference, or list it with its reason in tests/compatibility/differences.toml.
@@ -18,13 +17,10 @@ from typing import Final
 
 from scripts.bench.common.figures import Unavailable
 from scripts.last_release import fleets, history
-from scripts.last_release.costs import comparison
 from scripts.release import ROOT, ReleaseError
 
 LISTED: Final = ROOT / "tests/compatibility/differences.toml"
-USUAL_PARTS: Final = ("fleets", "figures")
-# Costs need root and an idle computer.
-PARTS: Final = (*USUAL_PARTS, "costs")
+PARTS: Final = ("fleets", "figures")
 
 
 def main() -> None:
@@ -52,17 +48,10 @@ def make_parser() -> argparse.ArgumentParser:
     )
     add = parser.add_argument
     add("--commit", help="the released commit; default: the newest release of CHANGELOG.md")
-    add("--only", nargs="+", choices=PARTS, default=USUAL_PARTS, help="the parts to run")
+    add("--only", nargs="+", choices=PARTS, default=PARTS, help="the parts to run")
     add("--fleets", nargs="+", help="names of fleets; default: all")
     add("--folder", type=Path, help="a folder of fleets, in place of the benchmark's downloads")
     add("--seeds", type=int, default=1, help="number of random seeds for each fleet")
-    add(
-        "--costs",
-        nargs="+",
-        choices=comparison.PARTS,
-        default=comparison.USUAL_PARTS,
-        help=f"the costs to compare; default: {' '.join(comparison.USUAL_PARTS)}",
-    )
     add("--quick", action="store_true", help="four devices of each fleet, and fewer repetitions")
     return parser
 
@@ -73,12 +62,6 @@ def compare(commit: str, asked: argparse.Namespace) -> dict[str, str]:
     if "fleets" in asked.only:
         sources = fleets.find_sources(asked.folder, asked.fleets)
         differences |= fleets.compare(commit, sources, asked.seeds, quick=asked.quick)
-    # After the others, because it leaves the network.
-    if "costs" in asked.only:
-        for figure in comparison.compare(commit, asked.costs, quick=asked.quick):
-            print(figure, flush=True)
-            if not figure.met:
-                differences[f"cost {figure.name}"] = f"{figure.value:.3g} {figure.unit}"
     if "figures" in asked.only:
         for command, count in sorted(history.stale_figures(ROOT, commit).items()):
             print(f"stale figures: {count:3} of {command}")

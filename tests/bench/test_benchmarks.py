@@ -21,13 +21,9 @@ PAGES = BENCH.parents[1] / "docs" / "measurements"
 # CI runs these, which take seconds. All of them would take a quarter of an hour.
 SHORT = (
     "attacks",
-    "calibration",
     "codec",
     "fleets",
     "gossip",
-    "own-ablation",
-    "own-models",
-    "shown",
     "tables",
 )
 OWN = ("gossipfl", "scripts", "tests")
@@ -75,8 +71,7 @@ def test_a_name_that_is_gone_is_found_in_functions_and_texts():
 def test_the_command_the_folder_and_the_page_of_a_subject_share_its_name():
     commands = {path.name for path in BENCH.iterdir() if path.is_symlink()}
     folders = {path.name.replace("_", "-") for path in (BENCH / "subjects").iterdir()}
-    # The benchmark of gossip writes further pages.
-    pages = {path.stem for path in PAGES.glob("*.md") if not path.match("gossip-*")}
+    pages = {path.stem for path in PAGES.glob("*.md")}
     assert commands == set(SUBJECTS)
     assert folders == set(SUBJECTS)
     assert pages - {"README"} == set(SUBJECTS)
@@ -99,7 +94,7 @@ def test_the_index_lists_each_benchmark_that_has_a_name_of_its_own():
 
 
 def test_the_first_word_chooses_a_benchmark_of_the_subject(capsys):
-    assert choose("tables", ["calibration", "--quick"]) == ("calibration", ["--quick"])
+    assert choose("tables", ["screening", "--quick"]) == ("screening", ["--quick"])
     assert choose("tables", ["mesh"]) == ("tables", ["mesh"])  # a folder
     with pytest.raises(SystemExit, match="2"):
         choose("simulation", ["--quick"])

@@ -8,14 +8,14 @@ import numpy as np
 import pytest
 from attrs import evolve
 
-from scripts.bench.subjects.anomaly_detection.healthy import conversions, sources
-from scripts.bench.subjects.anomaly_detection.healthy.cluster import (
+from scripts.bench.subjects.anomaly_detection import conversions, sources
+from scripts.bench.subjects.anomaly_detection.cluster import (
     by_week,
     joining,
     ratio,
     with_faults,
 )
-from scripts.bench.subjects.anomaly_detection.healthy.logs import (
+from scripts.bench.subjects.anomaly_detection.logs import (
     DAY_S,
     HOUR_S,
     WEEK_S,
@@ -27,8 +27,8 @@ from scripts.bench.subjects.anomaly_detection.healthy.logs import (
     read_set,
     write_set,
 )
-from scripts.bench.subjects.anomaly_detection.healthy.planting import plant, usual_range
-from scripts.bench.subjects.anomaly_detection.healthy.scoring import Counts, Event, score, total
+from scripts.bench.subjects.anomaly_detection.planting import plant, usual_range
+from scripts.bench.subjects.anomaly_detection.scoring import Counts, Event, score, total
 
 STEP_S = 900
 JUDGED_S = 7 * DAY_S

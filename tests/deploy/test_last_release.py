@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.bench.common.figures import SMOKE_FOLDER, Figures, Unavailable
+from scripts.bench.common.figures import SMOKE_FOLDER, Unavailable
 from scripts.last_release import fleets, history, main
 from scripts.release import ROOT, git
 
@@ -33,12 +33,12 @@ def test_a_difference_needs_a_reason_for_this_release(clone, monkeypatch):
     listed = clone / "differences.toml"
     monkeypatch.setattr(main, "ROOT", clone)
     monkeypatch.setattr(main, "LISTED", listed)
-    monkeypatch.setattr(main, "compare", lambda *_: {"cost rounds": "1.3 x"})
+    monkeypatch.setattr(main, "compare", lambda *_: {"fleet air": "1.3 x"})
     monkeypatch.setattr("sys.argv", [""])
-    listed.write_text('["0.8.0"]\n"cost rounds" = "Of another release."')
+    listed.write_text('["0.8.0"]\n"fleet air" = "Of another release."')
     with pytest.raises(SystemExit, match="Fix these"):
         main.main()
-    listed.write_text('["1.0.0"]\n"cost rounds" = "Each round is now stored."')
+    listed.write_text('["1.0.0"]\n"fleet air" = "Each round is now stored."')
     main.main()
 
 
@@ -62,15 +62,6 @@ def test_a_figure_stays_stale_under_another_name(clone):
     figures = clone / history.FIGURES
     figures.write_text(figures.read_text().replace('"a"', '"c"'))
     assert history.stale_figures(clone, "v1.0.0") == {"b": 1, "c": 1}
-
-
-def test_a_cost_that_misses_its_target_is_a_difference(monkeypatch):
-    figures = Figures()
-    figures.add("rounds", 1.3, "x", "<=", 1.1)
-    figures.add("memory", 1.0, "x", "<=", 1.02)
-    monkeypatch.setattr(main.comparison, "compare", lambda *_, quick: figures)
-    asked = main.make_parser().parse_args(["--only", "costs"])
-    assert main.compare("v1.0.0", asked) == {"cost rounds": "1.3 x"}
 
 
 def run_of(case: str, error: float) -> dict:

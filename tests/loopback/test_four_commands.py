@@ -8,7 +8,7 @@ from attrs import evolve
 from gossipfl.errors import ConfigError
 from gossipfl.lab.swarm.namespaces import Namespaces
 from gossipfl.protocol.invitations.text import read_invitation, write_invitation
-from scripts.bench.subjects.device_costs.joining import form_cluster, open_hosts
+from tests.loopback.hosts import form_cluster, open_hosts
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def log_of(host) -> bytes:
 
 async def test_three_devices_exchange_after_four_commands_and_a_fourth_stays_out(namespaces):
     async with open_hosts(4) as (*members, late):
-        text, _ = await form_cluster(*members)
+        text = await form_cluster(*members)
         assert sum(len(host.commands) for host in members) == 4
         for host in members:
             await host.wait_for("peer.sighted")

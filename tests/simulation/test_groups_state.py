@@ -21,9 +21,9 @@ from gossipfl.protocol.wire.groups import (
     GroupState,
     GroupSum,
 )
-from scripts.bench.subjects.secure_aggregation.masks import count_reuses
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import SECURE, form_groups, group_of, hosts_of, more_sums, waits_for
+from tests.simulation.mask_reuse import count_reuses
 from tests.simulation.readings import skewed
 from tests.simulation.test_groups_links import messages  # noqa: F401
 

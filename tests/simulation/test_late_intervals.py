@@ -1,17 +1,33 @@
 """Intervals hold what they claim if labels come hours after their rows, and the law drifts."""
 
+import time
+from collections.abc import Sequence
+from typing import Any
+
 import numpy as np
 import pytest
+import trio
 
 from gossipfl.jobs.answering import late_labels
 from gossipfl.jobs.answering.quick.age import Arrival, age_of
-from scripts.bench.subjects.calls.late_intervals import HELD_MAX, WAYS, share_held
-from scripts.bench.subjects.calls.taught import Log, simulate
+from scripts.bench.subjects.calls.taught import Log, add_node, call, simulate, teach
+from tests.simulation.drafted import Drafted
 
 HISTORY = 120
 ROWS = HISTORY + 720
 # The errors grow fifteenfold here, so the intervals lag behind those on real logs.
 HELD_MIN = 80
+HELD_MAX = 93
+# ids: a program asks with an id, and later gives the value for that id.
+# log: a logger's file grows without its targets, and the values come with their times.
+WAYS = "ids", "log"
+# With a row every ten minutes, a batch of four hours comes four hours after its last row.
+STEP_S = 600
+BATCH = 24
+# The node makes these rounds after each of these numbers of rows.
+ROWS_AT_ONCE = 6
+ROUNDS = 2
+FIRST_ROUNDS = 40
 
 
 def drifting_log():
@@ -23,8 +39,52 @@ def drifting_log():
     return Log(["flow", "heat"], "power", readings, truth.round(2))
 
 
+def _lines(log: Log, times: Sequence[str], rows: range, *, has_targets: bool) -> str:
+    cells = ((times[x], *log.readings[x], log.truth[x] if has_targets else "") for x in rows)
+    return "".join(",".join(map(str, row)) + "\n" for row in cells)
+
+
+async def share_held(log: Log, way: str, cluster: Drafted) -> float:
+    """The percentage of the rows after the history that their intervals hold."""
+    count = len(log.truth)
+    first = np.datetime64(int(time.time()) - 2 * count * STEP_S, "s")
+    times = [f"{first + np.timedelta64(row * STEP_S, 's')}Z" for row in range(count)]
+    path = cluster.folder / "rows.csv"
+    if way == "log":
+        header = ",".join(["time", *log.inputs, log.target])
+        path.write_text(f"{header}\n{_lines(log, times, range(HISTORY), has_targets=True)}")
+        node = cluster.found_by("device", target=log.target, data=str(path), folder_interval_s=1)
+    else:
+        node = add_node(cluster, log.target)
+    readings = log.named_readings()
+    held = []
+
+    def name(row: int) -> dict[str, Any]:
+        return {"id": row} if way == "ids" else {"time": times[row]}
+
+    async with cluster.open():
+        if way == "ids":
+            await teach(node, log.part(0, HISTORY))
+        await trio.sleep(FIRST_ROUNDS)
+        for end in range(HISTORY + ROWS_AT_ONCE, count + 1, ROWS_AT_ONCE):
+            rows = range(end - ROWS_AT_ONCE, end)
+            questions = [{"readings": readings[row], **name(row)} for row in rows]
+            replies = await call(node, "predict", questions)
+            for row, reply in zip(rows, replies, strict=True):
+                low, high = reply["interval"]
+                held.append(low <= log.truth[row] <= high)
+            if way == "log":
+                with path.open("a") as file:
+                    file.write(_lines(log, times, rows, has_targets=False))
+            await trio.sleep(ROUNDS)
+            if (end - HISTORY) % BATCH == 0 and end - HISTORY > BATCH:
+                due = range(end - 2 * BATCH, end - BATCH)
+                await call(node, "learn", [{"value": log.truth[x], **name(x)} for x in due])
+    return 100 * float(np.mean(held))
+
+
 def held(way):
-    return simulate(lambda cluster: share_held(drifting_log(), way, cluster, history=HISTORY))
+    return simulate(lambda cluster: share_held(drifting_log(), way, cluster))
 
 
 @pytest.mark.long

@@ -1,13 +1,13 @@
 """A dial avoids the route of a pulled cable. It needs root, for network namespaces."""
 
+import shutil
 import subprocess
 import sys
 
 import pytest
 import trio
 
-from scripts.bench.common.figures import Unavailable, need
-from scripts.bench.subjects.device_costs.ethernet import Ethernet
+from tests.transports.ethernet import Ethernet
 
 LISTEN = """
 import socket, sys
@@ -26,15 +26,12 @@ print(trio.run(TcpTransport().dial, "10.77.0.2:7411").local)
 
 
 @pytest.mark.long
+@pytest.mark.skipif(not all(map(shutil.which, ("ip", "nsenter", "unshare"))), reason="needs ip")
 async def test_a_dial_takes_the_cable_that_is_left():
     network = Ethernet(2, twice_plugged=0)
-    try:
-        need("ip", "nsenter", "unshare", root=True)
-        async with network.running():
-            network.pull_cable(0)
-            assert await trio.to_thread.run_sync(dial, network) == "10.77.1.1"
-    except Unavailable as error:
-        pytest.skip(f"needs {error}")
+    async with network.running():
+        network.pull_cable(0)
+        assert await trio.to_thread.run_sync(dial, network) == "10.77.1.1"
 
 
 def dial(network: Ethernet) -> str:

@@ -19,7 +19,7 @@ from gossipfl.data.transforms.statistics import REACH
 # Readings are out of range if they leave `Experience.extent` by this share of its length.
 MARGIN: Final = 0.2
 # Without an extent, they are this number of deviations from the mean of all devices, and
-# also outside the range of the operator's file (scripts/bench/tables calibration).
+# also outside the range of the operator's file.
 FAR: Final = 4.0
 # The same for models without pieces, which do not know that range.
 FAR_ALONE: Final = 5.0

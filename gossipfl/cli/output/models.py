@@ -19,7 +19,7 @@ from gossipfl.learning.models.summary import Line, summarise, total
 from gossipfl.tasks.registry import reporter_of
 
 # Memory of a node without its model, and its vectors of the model's length besides one for each
-# link. scripts/bench/traffic large measures the sum.
+# link.
 NODE_BYTES = 70_000_000
 VECTORS = 24
 LINKS = 8

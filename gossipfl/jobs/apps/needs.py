@@ -12,7 +12,7 @@ from gossipfl.learning.models.sizes import BYTES_PER_PARAMETER
 from gossipfl.runtime.state.home import Home
 
 # Memory of a node without its model, and its vectors of the model's length besides one for each
-# link. `scripts/bench/traffic large-app` measures the sum.
+# link.
 NODE_BYTES: Final = 90_000_000
 VECTORS: Final = 13
 # The newest, the averaged and the best model, in the database and in its write-ahead log.

@@ -2,16 +2,11 @@
 
 import ctypes
 import os
-import socket
-import struct
 import subprocess
 import sys
 import threading
 from pathlib import Path
 from typing import Final
-
-import trio
-from attrs import define
 
 MARK = "GOSSIPFL_BENCH_NAMESPACE"
 _CLONE_NEWNET = 0x40000000
@@ -82,24 +77,3 @@ def _unshare_network() -> None:
     if libc.unshare(_CLONE_NEWNET) != 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number))
-
-
-@define
-class PortTraffic:
-    """Bytes of IPv4 packets in both directions so far, with the headers of IP and TCP."""
-
-    port: int
-    bytes: int = 0
-
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Counts until cancelled. Needs root."""
-        kind = socket.htons(_IPV4)
-        with trio.socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, kind) as raw:
-            await raw.bind(("lo", _IPV4))
-            task_status.started()
-            while True:
-                packet, (_, _, direction, *_) = await raw.recvfrom(_HEADERS)
-                (length,) = struct.unpack_from(">H", packet, 2)
-                ports = struct.unpack_from(">HH", packet, 4 * (packet[0] & 15))
-                if direction == _INCOMING and self.port in ports:
-                    self.bytes += length

@@ -12,11 +12,6 @@ def add_privacy(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def privacy_flags(terms: str | None) -> tuple[str, ...]:
-    """For the first node."""
-    return ("--privacy", terms) if terms else ()
-
-
 def figures_for(terms: str | None) -> Figures:
     """Names begin with the terms, so that they replace no figure of an unprotected cluster."""
     return Figures(prefix=re.sub(r"\W", "_", terms) + "_" if terms else "")

@@ -11,7 +11,6 @@ from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.answers.table import ROWS_MAX
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
-from scripts.bench.subjects.shown.false_gains import is_ever_told
 
 START_S = 1.7e9
 DAY_S = 86_400
@@ -137,12 +136,6 @@ def test_the_record_of_a_fast_log_is_bounded_and_covers_its_days_evenly(rng):
     days = np.bincount(((answers.moments - START_S) // DAY_S).astype(int))
     assert days == pytest.approx([ROWS_MAX / 3] * 3, rel=0.1)
     assert feeder.record.figures().basis == "recent"
-
-
-@pytest.mark.long
-def test_looking_again_and_again_at_lasting_errors_seldom_makes_a_gain_up():
-    assert sum(is_ever_told(seed, 0.9) for seed in range(20)) <= 2
-    assert is_ever_told(0, 0.9, ratio=0.75)
 
 
 def test_the_gain_is_not_measured_on_rows_that_one_model_has_chosen(rng):

@@ -14,8 +14,8 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.sources.front_ends.scene.scene import Scene
 from gossipfl.sources.live.source import LiveSource
-from scripts.bench.subjects.pictures.scenes import FIRST_SITE, SUBJECTS, is_during, record, words
 from tests.pretrained import network_or_skip
+from tests.sources.front_ends.drawn_gates import FIRST_SITE, is_during, record, words
 from tests.tasks.anomaly_detection import plant
 from tests.tasks.anomaly_detection.detectors.motor import blamed, learn, motor, write
 
@@ -28,7 +28,7 @@ def gates():
     """A dark gate and a pale one, through three days and nights with shadows, fog and rain."""
     network_or_skip()
     sites = FIRST_SITE, FIRST_SITE + 1
-    return [record(SUBJECTS["gate"], site, (0, 79), STEP_S, (DAY, NIGHT)) for site in sites]
+    return [record(site, (0, 79), STEP_S, (DAY, NIGHT)) for site in sites]
 
 
 @pytest.mark.long

@@ -10,9 +10,9 @@ from typing import Final
 
 import numpy as np
 
-from scripts.bench.subjects.anomaly_detection.healthy import conversions
-from scripts.bench.subjects.anomaly_detection.healthy.conversions import Download
-from scripts.bench.subjects.anomaly_detection.healthy.logs import Log, time_text
+from scripts.bench.subjects.anomaly_detection import conversions
+from scripts.bench.subjects.anomaly_detection.conversions import Download
+from scripts.bench.subjects.anomaly_detection.logs import Log, time_text
 
 # The name of a device, and its rows below a header.
 Device = tuple[str, Sequence[Sequence[object]]]

@@ -5,7 +5,10 @@ The simulation is that of `gossipfl compare`, with the same rows and rounds. Eac
 as a real lone node. All errors are divided by that of the simulated lone node.
 """
 
+import json
 import tempfile
+import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
@@ -19,12 +22,26 @@ from scripts.bench.subjects.fleets.cases import Measurer
 from scripts.bench.subjects.fleets.gains import QUICK_ROUNDS, ROUNDS
 from scripts.bench.subjects.fleets.marked import EARLIER, TEST, Marked
 from scripts.bench.subjects.fleets.sources import FLEETS, MADE_UP, data_of
-from scripts.bench.subjects.rehearsal.absence import NODE, PACE, learn
 from tests.loopback.computers import Computer
 
 NAMES: Final = small(("heating", "hospitals", "turbines"), ("classes",))
 DEVICES: Final = 4
 APART_MAX: Final = 0.1
+NODE: Final = "node", "--data", "rows.csv", "--state", "state"
+PACE: Final = "--interval-s", "0.005", "--folder-interval-s", "0.2"
+
+
+def _rounds(computer: Computer) -> int:
+    lines = (computer.home / "node.log").read_text().split("\n")[:-1]
+    events = (json.loads(line) for line in reversed(lines) if line.startswith("{"))
+    return next((event["round"] for event in events if event["event"] == "round"), 0)
+
+
+def _learn(computer: Computer, wait: Callable[[str], object], rounds: int) -> None:
+    last = _rounds(computer) + rounds
+    while _rounds(computer) < last:
+        wait("node.ready")  # it fails if the node has ended
+        time.sleep(0.5)
 
 
 def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Float64Array:
@@ -43,7 +60,7 @@ def errors_of_nodes(fleet: Marked, rounds: int, *, is_share: bool) -> Float64Arr
             invitation = first.run("cluster", "invite", "--devices", joining, "--no-mdns").strip()
             for computer in others:
                 wait = stack.enter_context(computer.serving(*NODE, *PACE, "--join", invitation))
-        learn(last, wait, rounds)
+        _learn(last, wait, rounds)
         errors = []
         for computer, table in tables.items():
             model = gossipfl.load(state=computer.home / "state")

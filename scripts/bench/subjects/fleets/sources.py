@@ -15,9 +15,9 @@ from attrs import frozen
 
 from scripts.bench.common.environments import CACHE
 from scripts.bench.common.figures import Unavailable, progress
-from scripts.bench.subjects.anomaly_detection.healthy.conversions import Download
-from scripts.bench.subjects.anomaly_detection.healthy.logs import LogError
-from scripts.bench.subjects.anomaly_detection.healthy.sources import NO_LICENCE, SOURCES, download
+from scripts.bench.subjects.anomaly_detection.conversions import Download
+from scripts.bench.subjects.anomaly_detection.logs import LogError
+from scripts.bench.subjects.anomaly_detection.sources import NO_LICENCE, SOURCES, download
 from scripts.bench.subjects.fleets import devices
 from scripts.bench.subjects.fleets.devices import Device
 

@@ -12,14 +12,14 @@ are the sum of both directions.
 
 import math
 import statistics
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Literal
 
 from attrs import field, frozen
 
 from gossipfl.lab.simulation.measurement import Point
 from gossipfl.protocol.gossip.allowance import Limits
-from scripts.bench.common.figures import Figures, small
+from scripts.bench.common.figures import small
 from scripts.bench.subjects.gossip.runs import Record, Run, load_record
 
 PARTITIONS = {"iid": "iid", "dirichlet": "dirichlet:0.3"}
@@ -35,8 +35,6 @@ OURS = ("average",)
 Held = Literal["validation", "test"]
 
 KEEP = 0.01
-BASIS = "dct2:28x28:64"
-BASIS_KEEP = 0.03
 
 
 @frozen
@@ -67,23 +65,11 @@ def anchored(keep_ratio: float) -> Scheme:
     return Scheme(f"anchored, {keep_ratio:.1%}", settings={"keep_ratio": keep_ratio})
 
 
-def coordinated(keep_ratio: float) -> Scheme:
-    """gossipfl with a seed that coordinates all nodes."""
-    return Scheme(f"with a seed, {keep_ratio:.1%}", "seed", {"keep_ratio": keep_ratio})
-
-
 def limited(most: int) -> Scheme:
     """gossipfl's scheme with a limit on the size of messages."""
     settings = {"keep_ratio": KEEP}
     world = {"limits": Limits(max_message_bytes=most)}
     return Scheme(f"anchored, at most {most} bytes", "gossip", settings, world)
-
-
-IN_BASIS = Scheme(f"anchored in {BASIS}", settings={"basis": BASIS, "keep_ratio": BASIS_KEEP})
-IN_FREQUENCIES = Scheme(
-    f"anchored, {KEEP:.1%}, frequencies",
-    settings={"exchange_basis": "dct2:28x28", "keep_ratio": KEEP},
-)
 
 
 @frozen
@@ -190,42 +176,13 @@ def mean(outcomes: Sequence[Outcome], name: str) -> float:
     return statistics.mean(getattr(each, name) for each in outcomes)
 
 
-def at_least(outcomes: Sequence[Outcome]) -> float:
-    """A lower bound of the mean kB to the target.
-
-    A run that did not reach the target counts with all bytes that it sent.
-    """
-    return statistics.mean(min(each.kilobytes, each.total_kilobytes) for each in outcomes)
-
-
 HEAD = "| scheme | bytes a message | kB to target (by seed) | rounds | final | worst node |"
-
-
-@frozen(kw_only=True)
-class Part:
-    """A part of scripts/bench/gossip.
-
-    name: the value of --part.
-    runs: all runs that the report needs.
-    report: adds the figures and returns sections of Markdown. Called when all runs are finished.
-    """
-
-    name: str
-    runs: Sequence[Run]
-    report: Callable[[Figures], list[str]]
 
 
 def table(arena: Arena) -> str:
     """A title, and one row per scheme."""
     lines = [f"### {arena.title}", "", HEAD, "|---|---|---|---|---|---|"]
     return "\n".join(lines + [_row(*item) for item in arena.judge().items()])
-
-
-def listing(title: str, columns: Sequence[str], rows: Mapping[str, Sequence[str]]) -> str:
-    """A table of any values. The first column contains the names of the rows."""
-    head = ["", *columns]
-    lines = [f"### {title}", "", _line(head), _line(["---"] * len(head))]
-    return "\n".join(lines + [_line([name, *cells]) for name, cells in rows.items()])
 
 
 def _row(name: str, outcomes: Sequence[Outcome]) -> str:

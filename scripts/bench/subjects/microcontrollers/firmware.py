@@ -1,6 +1,6 @@
 """Measures memory, traffic and accuracy of the microcontroller library on emulated parts.
 
-Run it as scripts/bench/microcontrollers firmware [--quick] [--seeds N] [--temperatures [FOLDER]].
+Run it as scripts/bench/microcontrollers [--quick] [--seeds N] [--temperatures [FOLDER]].
 
 The model is a perceptron 64-32-10 with 2,410 parameters, which learns digits. Each part runs two
 firmwares:
@@ -19,15 +19,10 @@ mesh.py measures a mesh with three parts. --quick omits it.
 --temperatures measures chips that predict values instead, see temperatures.py.
 """
 
-import inspect
 import os
-import resource
-import shlex
-import subprocess
 import tempfile
 import time
 from pathlib import Path
-from typing import Final
 
 import numpy as np
 from attrs import evolve, frozen
@@ -47,7 +42,6 @@ from gossipfl.protocol.devices.session import DeviceSession
 from gossipfl.protocol.gossip.link import LinkState
 from gossipfl.protocol.gossip.replica import Replica
 from scripts.bench.common.datasets import digits_files
-from scripts.bench.common.environments import ROOT
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, need, progress, small
 from scripts.bench.subjects.microcontrollers.mesh import SEEDS, measure_mesh
 from scripts.bench.subjects.microcontrollers.temperatures import measure_temperatures
@@ -68,9 +62,6 @@ OFF_MAX = 1e-5
 PLAIN = "riscv-virt"
 INT8_SPEED_MIN = 10
 SAME_CLASSES_MIN = 98
-# Its training steps with integers, compared with floats: speed, and points of accuracy lost.
-FIXED_SPEED_MIN = 3.0
-FIXED_LOSS_MAX = 1.0
 COMPARED_ROWS = 16
 COMPARED_STEPS = 20
 ROWS = 200
@@ -243,72 +234,3 @@ def main() -> None:
     if SMOKE or not options.quick:
         measure_mesh(figures, small(options.seeds, 1))
     figures.finish()
-
-
-def compare_fixed_point() -> None:
-    """Measures integer training (GFL_FIXED_POINT) on a part without a floating point unit.
-
-    The part is an RV32IMC under QEMU, the model a perceptron 64-32-10, and a step uses 16 rows. The
-    cost of a step is the number of instructions that the emulated part retires, with floats (the
-    compiler's library) and with integers. Then both versions learn digits from 200 rows, as in
-    scripts/bench/microcontrollers firmware. The accuracy is that of the gateway's model.
-    """
-    parser = make_parser(inspect.getdoc(compare_fixed_point), "fewer exchanges")
-    offers = small(30, 2) if parser.parse_args().quick else 200
-    figures = Figures()
-    steps = {}
-    accuracies = {}
-    kind = KINDS[PLAIN]
-    (rows, (test, classes)) = first_rows()
-    need(*kind.missing())
-    for fixed, name in list(enumerate(("floats", "integers")))[small(0, 1) :]:
-        config = f"#define GFL_FIXED_POINT {fixed}\n"
-        progress(f"{name}: steps")
-        steps[name] = count(kind, rows, config).step
-        progress(f"{name}: {offers} exchanges")
-        served, _, found = serve(kind, rows, plan_of(5, 0.3), offers, config)
-        outputs = predict(SPEC, served.session.replica.parameters, test)
-        accuracies[name] = float((outputs.argmax(1) == classes).mean())
-        print(
-            f"{name:8} {steps[name]:12,.0f} instructions per step   "
-            f"accuracy {accuracies[name]:.1%}   flash {flash_bytes(found):7,} bytes",
-            flush=True,
-        )
-    floats = small(
-        "floats", "integers"
-    )  # the --smoke of scripts/bench/microcontrollers firmware has floats
-    speed = steps[floats] / steps["integers"]
-    figures.add("integer_step_speed", speed, "times", ">=", FIXED_SPEED_MIN)
-    lost = 100 * (accuracies[floats] - accuracies["integers"])
-    figures.add("integer_accuracy_lost", lost, "points", "<=", FIXED_LOSS_MAX)
-    figures.finish()
-
-
-GUIDE: Final = ROOT / "docs" / "guides" / "microcontrollers.md"
-COMMANDS_MAX = 5
-MINUTES_MAX = 5
-
-
-def measure_guide(figures: Figures, quick: bool) -> None:
-    """Runs what the guide to microcontrollers shows for an own data file, from `git clone` on.
-
-    The commands come from the guide itself, and run in an empty folder with an empty virtual
-    environment. The time contains downloads. There is nothing to shorten, so --smoke only
-    checks their syntax.
-    """
-    del quick
-    section = GUIDE.read_text().partition("## Try it without a board\n")[2].partition("\n## ")[0]
-    commands = section.partition("```sh\n")[2].partition("```")[0].splitlines()
-    if not commands:
-        raise SystemExit(f"{GUIDE} has no commands under the heading that this benchmark reads")
-    commands = [shlex.join(["git", "clone", str(ROOT), "gossipfl"]), "cd gossipfl", *commands]
-    script = "\n".join(commands)
-    progress(script)
-    start = time.monotonic()
-    with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
-        subprocess.run(["bash", small("-e", "-n"), "-c", script], cwd=folder, check=True)
-    minutes = (time.monotonic() - start) / 60
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    progress(f"{used.ru_utime + used.ru_stime:.0f} s of processor time")
-    figures.add("own_rows_commands", len(commands), "commands", "<=", COMMANDS_MAX)
-    figures.add("own_rows_time", minutes, "minutes", "<=", MINUTES_MAX)

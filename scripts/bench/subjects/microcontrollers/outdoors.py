@@ -3,8 +3,8 @@
 from attrs import evolve
 
 from scripts.bench.common.figures import progress
-from scripts.bench.subjects.anomaly_detection.healthy.logs import LogError
-from scripts.bench.subjects.anomaly_detection.healthy.sources import FOLDER, SOURCES, public_set
+from scripts.bench.subjects.anomaly_detection.logs import LogError
+from scripts.bench.subjects.anomaly_detection.sources import FOLDER, SOURCES, public_set
 
 SET = "turbines"
 MACHINE = "R80721"

@@ -35,8 +35,8 @@ from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.reading import read
 from gossipfl.tasks.spec import ModelSpec
 from scripts.bench.common.figures import Figures, progress
-from scripts.bench.subjects.anomaly_detection.healthy.logs import DAY_S, HOUR_S, Log, read_set
-from scripts.bench.subjects.anomaly_detection.healthy.sources import public_set
+from scripts.bench.subjects.anomaly_detection.logs import DAY_S, HOUR_S, Log, read_set
+from scripts.bench.subjects.anomaly_detection.sources import public_set
 from tests.equipment.boards import KINDS, build, flash_bytes, sections, static_bytes
 from tests.firmware.library import Firmware
 from tests.firmware.values import FORECASTING, ValueDevice, compile_for, facts_for

@@ -20,7 +20,6 @@ from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.api.simulate import prepare
-from gossipfl.lab.simulation.churn import OnOff, Trace
 from gossipfl.lab.simulation.experiment import Experiment, Result, run
 from gossipfl.lab.simulation.population import Population, Rows
 from scripts.bench.common.datasets import digits_files, mnist_files, table_file
@@ -33,8 +32,6 @@ IMAGES: Final = {"digits": digits_files, "mnist": mnist_files}
 # Name -> number of devices.
 TASKS: Final = {"digits": 16, "mnist": 8, "satellite": 8, "grid_stability": 8, "computer_load": 8}
 ROUNDS: Final = small(150, 6)
-# Share of the time -> points that may be lost, and the multiple of the time that it may take.
-ABSENCES: Final = {0.1: (0.5, 2.0), 0.3: (1.0, 4.5)}
 TARGET: Final = small(95.0, 10.0)
 Floats = NDArray[np.float64]
 
@@ -137,70 +134,6 @@ def mesh(figures: Figures, quick: bool) -> None:
     figures.add("score-of-worst-task", points.min(), "points", ">=", -0.5)
     figures.add("bytes-of-mean-task", ratios.mean(), "x", "<=", 2.0)
     figures.add("bytes-of-worst-task", ratios.max(), "x", "<=", 2.5)
-
-
-def with_seed(figures: Figures, quick: bool) -> None:
-    """Both clusters use a seed."""
-    points, ratios = _pairs(figures, "seed", quick, algorithm="seed")
-    figures.add("seed-score-of-worst-task", points.min(), "points", ">=", -0.5)
-    figures.add("seed-bytes-of-worst-task", ratios.max(), "x", "<=", 1.0)
-
-
-def absent(figures: Figures, quick: bool) -> None:
-    """Ordinary devices get the time for ROUNDS rounds, and groups a multiple of ROUNDS seconds."""
-    for share, (points_max, times_max) in ABSENCES.items():
-        found = []
-        for name in _names(quick)[: 1 if quick else None]:
-            curves = []
-            for has_groups, factor in (False, 1 / (1 - share)), (True, times_max):
-                rounds = round(factor * ROUNDS)
-                more = {"churn": OnOff(share=share), "evaluate_every": max(1, rounds // 20)}
-                runs = simulate(task(name), 1 if quick else 3, has_groups, rounds=rounds, **more)
-                curves.append(mean_curve(runs))
-            found.append(compare(f"{name}, {share:.0%} absent, ordinary / groups", *curves))
-        points, times, _ = np.transpose(found)
-        figures.add(f"absent-{share * 100:.0f}-score", points.min(), "points", ">=", -points_max)
-        figures.add(f"absent-{share * 100:.0f}-time", times.max(), "x", "<=", times_max)
-
-
-def lost(figures: Figures, quick: bool) -> None:
-    """One of 16 devices leaves for good after a tenth of the time. The others are evaluated."""
-    scores = []
-    rounds = 2 * ROUNDS
-    for role, node in ("a host", 12), ("a member", 15):
-        changes = {"churn": Trace([(rounds / 10, node, False)]), "evaluate_every": rounds}
-        plain, grouped = (
-            100 * np.mean([np.delete(each.scores, node) for each in runs])
-            for has_groups in (False, True)
-            for runs in [
-                simulate(task("digits"), 1 if quick else 3, has_groups, rounds=rounds, **changes)
-            ]
-        )
-        print(f"digits, {role} lost, ordinary / groups: {plain:.1f} / {grouped:.1f} %", flush=True)
-        scores.append(grouped)
-    figures.add("one-of-16-lost", min(scores), "%", ">=", 95.0)
-
-
-def private(figures: Figures, quick: bool) -> None:
-    """With equal shares of the classes, as in scripts/bench/privacy."""
-    found = task("digits", privacy="epsilon=3", partition="iid")
-    runs = (simulate(found, 1 if quick else 3, each, evaluate_every=20) for each in (False, True))
-    plain, grouped = map(mean_curve, runs)
-    compare("digits, epsilon 3, ordinary / groups", plain, grouped)
-    figures.add("epsilon-3", grouped.final, "%", ">=", 91.5)
-
-
-def sizes(figures: Figures, quick: bool) -> None:
-    """Other sizes of groups, and devices with very different numbers of rows."""
-    seeds = 1 if quick else 3
-    points = []
-    cases = (3, 16, "dirichlet:0.5"), (8, 16, "dirichlet:0.5"), (4, 8, "quantity:0.5")
-    for size, nodes, partition in cases[-1:] if quick else cases:
-        found = task("digits", nodes, partition=partition)
-        runs = (simulate(found, seeds, each, group_size=size) for each in (False, True))
-        title = f"digits, {nodes} devices in groups of {size}, {partition}, ordinary / groups"
-        points.append(compare(title, *map(mean_curve, runs))[0])
-    figures.add("score-of-worst-size", min(points), "points", ">=", -0.5)
 
 
 def flower(figures: Figures, quick: bool) -> None:

@@ -30,7 +30,7 @@ from numpy.typing import NDArray
 import gossipfl
 from scripts.bench.common.environments import CACHE, environment
 from scripts.bench.common.figures import SMOKE, Figures, make_parser, measure_part, progress, small
-from scripts.bench.subjects.microcontrollers.accelerations import measure_sound
+from scripts.bench.subjects.signals.chip import measure_sound
 from scripts.bench.subjects.signals.sets import EIGHT, KEPT, SIMULATED_BEARINGS, DataSet, find_sets
 
 RIVALS: Final = ("aeon==1.6.0", "scikit-learn==1.9.1")
@@ -244,7 +244,7 @@ PARTS: Final[dict[str, Callable[[Figures, Options, Sequence[DataSet]], None]]] =
     "accuracy": measure_accuracy,
     "anomalies": measure_anomalies,
     "speed": measure_speed,
-    "chip": lambda figures, options, _: measure_sound(figures, options.quick),
+    "chip": lambda figures, *_: measure_sound(figures),
 }
 
 

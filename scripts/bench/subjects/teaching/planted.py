@@ -1,5 +1,6 @@
-"""Plants faults into the logs of real machines. One machine teaches, and the others are tested.
+"""Measures how well a fault that was labelled on one machine is recognised on the others.
 
+Faults are planted into the logs of real machines. No anomaly detector runs.
 The teacher labels the first fault of each kind. As on a node, the history of a tested machine is
 its last 31 days. It has the earlier planted faults, unless they got a sure word.
 """
@@ -20,18 +21,22 @@ from gossipfl.monitoring.teaching.recognising import HISTORY_S, MARGIN_S
 from gossipfl.tasks.teaching.baseline import Baseline, Stretch
 from gossipfl.tasks.teaching.recogniser import RECENT_S, Lesson, Recogniser, Showing
 from gossipfl.tasks.teaching.signature import Signature, TeachesNothing, make_signature
-from scripts.bench.common.figures import Figures, progress
-from scripts.bench.subjects.anomaly_detection.healthy.logs import (
+from scripts.bench.common.figures import SMOKE, Figures, make_parser, progress
+from scripts.bench.subjects.anomaly_detection.logs import (
     DAY_S,
     WEEK_S,
     Fault,
     Log,
     LogSet,
+    find_sets,
     read_set,
 )
-from scripts.bench.subjects.anomaly_detection.healthy.planting import plant
+from scripts.bench.subjects.anomaly_detection.planting import plant
+from scripts.bench.subjects.anomaly_detection.sources import made_up_set, public_set
 
 MACHINES_MIN: Final = 3
+SEEDS: Final = 6
+PUBLIC: Final = "solar", "heating", "turbines", "servers"
 # A node renews its baseline every hour. That would take too long here.
 RENEW_S: Final = 2 * DAY_S
 
@@ -51,7 +56,7 @@ class Tally:
     healthy_weeks: float = 0.0
 
     def add(self, fault: Fault, shown: Sequence[Showing]) -> None:
-        seconds = seconds_shown(shown, (fault.start_s, fault.end_s))
+        seconds = _seconds_shown(shown, (fault.start_s, fault.end_s))
         word = max(seconds, key=seconds.__getitem__, default="")
         self.planted[fault.word] += 1
         self.right[fault.word] += word == fault.word
@@ -79,7 +84,7 @@ class Tally:
         )
 
 
-def seconds_shown(shown: Sequence[Showing], stretch: Stretch) -> Counter[str]:
+def _seconds_shown(shown: Sequence[Showing], stretch: Stretch) -> Counter[str]:
     """For each word that is shown within the stretch, for how long."""
     seconds = Counter[str]()
     for each in shown:
@@ -158,10 +163,10 @@ def measure_set(source: LogSet, seeds: Sequence[int]) -> Tally:
     return tally
 
 
-def measure(figures: Figures, folders: Sequence[Path], seeds: Sequence[int]) -> None:
+def measure(figures: Figures, sets: Sequence[LogSet], seeds: Sequence[int]) -> None:
     """The figures are means of the sets. Those with too few machines are left out."""
     tallies = []
-    for source in map(read_set, folders):
+    for source in sets:
         if len(source.logs) >= MACHINES_MIN and (tally := measure_set(source, seeds)).planted:
             print(f"{source.name}: {tally}", flush=True)
             tallies.append(tally)
@@ -175,3 +180,21 @@ def measure(figures: Figures, folders: Sequence[Path], seeds: Sequence[int]) -> 
     add("planted-wrong-of-those-with-a-word", wrong, "%", "<=", 5)
     healthy = fmean(x.healthy_words / x.healthy_weeks for x in tallies)
     add("planted-wrong-on-healthy", healthy, "a week", "<=", 0.5)
+
+
+def main() -> None:
+    parser = make_parser(__doc__, "one public set, and one random seed")
+    add = parser.add_argument
+    add("folder", nargs="?", type=Path, metavar="FOLDER", help="logs, in place of downloads")
+    add("--tuning", action="store_true", help="the random seeds for choosing settings")
+    asked = parser.parse_args()
+    if asked.folder:
+        sets = [*map(read_set, find_sets(asked.folder).values())]
+    elif SMOKE:
+        sets = [made_up_set(MACHINES_MIN)]
+    else:
+        sets = [*map(public_set, PUBLIC[:1] if asked.quick else PUBLIC)]
+    first = 100 if asked.tuning else 0
+    figures = Figures()
+    measure(figures, sets, range(first, first + (1 if asked.quick else SEEDS)))
+    figures.finish()
