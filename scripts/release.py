@@ -15,9 +15,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from scripts.ci.passes import find_unproven
-from scripts.ci.tree import Tree
-
 ROOT: Final = Path(__file__).parents[1]
 VERSION: Final = r"(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)"
 # Files with the version, and a pattern of what stands before it.
@@ -31,6 +28,8 @@ VERSIONED: Final = {
     "gossipfl/microcontrollers/firmware/library.properties": "^version=",
     "pyproject.toml": '^version = "',
 }
+# `.ci/run --all` writes the hash of the files on which it has passed into this file.
+ALL_PASSED: Final = "build/all-passed"
 UNRELEASED: Final = rf"^## {VERSION} \(unreleased\)$"
 HEADINGS: Final = ("What a script can notice", "Added", "Changed", "Fixed")
 # Freezing replaces the files of these tests, which would hide a broken promise.
@@ -83,10 +82,14 @@ def check_ready(version: str, *, is_next: bool) -> None:
         raise ReleaseError("CHANGELOG.md has an unreleased version: release that first")
     if not is_next and not is_begun:
         raise ReleaseError(f"no version is begun: run `scripts/release --next {version}`")
-    if not is_next and find_unproven(ROOT, Tree(ROOT)):
-        raise ReleaseError(
-            "not all tests have passed on this tree: run `.ci/run --all`, and commit its notes"
-        )
+    if not is_next and not have_all_tests_passed():
+        raise ReleaseError("not all tests have passed on this commit: run `.ci/run --all`")
+
+
+def have_all_tests_passed() -> bool:
+    record = ROOT / ALL_PASSED
+    tree = git(ROOT, "rev-parse", "HEAD^{tree}")
+    return record.exists() and record.read_text().strip() == tree.strip()
 
 
 def numbers_of(version: str) -> list[int]:

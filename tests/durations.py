@@ -18,8 +18,6 @@ CASE_S: Final = 1.5
 FUNCTION_S: Final = 4.0
 SLOWEST_FILES: Final = 25
 _BEGAN_S: Final = pytest.StashKey[float]()
-# The processor time of each fixture that several tests share, by its name.
-_shared_s: dict[str, float] = {}
 
 
 def soaked(cases: Iterable[object]) -> list[object]:
@@ -65,21 +63,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_fixture_setup(fixturedef: pytest.FixtureDef) -> Iterator[None]:
-    began_s = _processor_s()
-    value = yield
-    is_shared = fixturedef.scope != "function"
-    _shared_s[fixturedef.argname] = _processor_s() - began_s if is_shared else 0.0
-    return value
-
-
-@pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Iterator[None]:
     """Each worker measures, and the process that receives the reports sums up."""
     report = yield
     if report.when == "teardown" and _BEGAN_S in item.stash:
         report.processor_s = _processor_s() - item.stash[_BEGAN_S]
-        report.shared_s = sum(_shared_s.get(name, 0.0) for name in item.fixturenames)
         report.is_marked = any(map(item.get_closest_marker, ("long", "smoke")))
     return report
 

@@ -31,12 +31,8 @@ jobs:
 
   test:
     needs: newcomer
-    strategy:
-      fail-fast: false
-      matrix:
-        shard: [1, 2, 3, 4, 5, 6, 7, 8]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     # .ci/run installs programs by their names in Debian 12.
     container:
       image: python:3.14-bookworm
@@ -48,7 +44,7 @@ jobs:
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
       - uses: mamba-org/setup-micromamba@v3  # for programs that Debian 12 lacks
-      - run: .ci/run --shard ${{ matrix.shard }}
+      - run: .ci/run --all
 
   # What .ci/run tests under Wine and in an imitation of macOS, on the real systems.
   laptop:

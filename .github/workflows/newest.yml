@@ -29,12 +29,8 @@ jobs:
 
   test:
     needs: newcomer
-    strategy:
-      fail-fast: false
-      matrix:
-        shard: [1, 2, 3, 4, 5, 6, 7, 8]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
     # .ci/run installs programs by their names in Debian 12.
     container:
       image: python:3.14-bookworm
@@ -46,6 +42,6 @@ jobs:
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
       - uses: mamba-org/setup-micromamba@v3  # for programs that Debian 12 lacks
-      - run: .ci/run --shard ${{ matrix.shard }}
+      - run: .ci/run --all
         env:
           CONSTRAINTS: /dev/null

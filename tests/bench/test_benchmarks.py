@@ -120,5 +120,7 @@ def test_a_benchmark_runs_to_its_figures(name):
     if done.returncode == Unavailable.STATUS:
         pytest.skip(done.stderr.splitlines()[-1])
     assert done.returncode == 0, done.stderr[-4000:]
+    if not done.stdout and "left out" in done.stderr:
+        pytest.skip("all parts need data or packages")
     assert "Traceback" not in done.stderr  # as of a process that it has started
     assert re.fullmatch(r"figure .* not judged", done.stdout.splitlines()[-1])

@@ -1,4 +1,4 @@
-"""All kernels compile for a Raspberry Pi. `.ci/run` tests that after each change of them."""
+"""All kernels compile for a Raspberry Pi."""
 
 import subprocess
 import sys

@@ -12,8 +12,6 @@ import pytest
 import yaml
 from packaging.requirements import Requirement
 
-from scripts.ci.shares import SHARDS
-
 ROOT = Path(__file__).parents[2]
 SETTINGS = tomllib.loads((ROOT / "pyproject.toml").read_text())
 PROJECT = SETTINGS["project"]
@@ -79,5 +77,4 @@ def test_a_workflow_begins_with_the_test_command_of_the_readme(name):
 def test_a_workflow_is_valid_and_runs_all_checks(name):
     path = ROOT / f".github/workflows/{name}.yml"
     subprocess.run(["actionlint", path], check=True)
-    assert "run: .ci/run --shard ${{ matrix.shard }}" in path.read_text()
-    assert f"shard: {list(range(1, SHARDS + 1))}" in path.read_text()
+    assert "run: .ci/run --all" in path.read_text()

@@ -12,9 +12,8 @@ from pathlib import Path
 import pytest
 
 from gossipfl.kernels.toolchain import cache
-from scripts.ci.passes import note_passes, read_passes
-from scripts.ci.tree import Tree
 from scripts.release import (
+    ALL_PASSED,
     ROOT,
     UNRELEASED,
     VERSIONED,
@@ -59,8 +58,9 @@ def release(clone: Path, *arguments: str) -> str:
 
 
 def commit_as_tested(clone: Path, message: str) -> None:
-    note_passes(clone, Tree(clone), read_passes(clone))
     git(clone, "commit", "--all", "--allow-empty", "--message", message)
+    (clone / ALL_PASSED).parent.mkdir(exist_ok=True)
+    (clone / ALL_PASSED).write_text(git(clone, "rev-parse", "HEAD^{tree}"))
 
 
 def test_a_change_after_the_last_run_of_all_tests_is_refused(clone):
