@@ -6,8 +6,8 @@ from typing import Final
 from gossipfl.cluster.draft import gives_positions
 from gossipfl.common.arrays import encode_vector
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering.encoding import encode_base
 from gossipfl.jobs.answering.model import AnsweringModel
+from gossipfl.jobs.answering.stored import encode_base
 from gossipfl.jobs.predictions import Predictions
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.status_socket import Answer

@@ -24,10 +24,14 @@ from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.exports.model_files import read_model_file
 from gossipfl.fleet.columns import ColumnProblem, warnings_of
-from gossipfl.jobs.answering import stored_local
-from gossipfl.jobs.answering.encoding import decode_base, read_experience
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
-from gossipfl.jobs.answering.stored import carry_answers, read_snapshot
+from gossipfl.jobs.answering.stored import (
+    carry_answers,
+    decode_base,
+    read_experience,
+    read_local,
+    read_snapshot,
+)
 from gossipfl.jobs.concerns import CONCERNS, read_concern
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.trainer.offsets import with_offsets
@@ -194,7 +198,7 @@ def _stored_alone(database: Path, agreement: Agreement) -> TrainedModel | None:
     if isinstance(agreement, Draft) and database.exists():
         with suppress(StateError):
             kept = read_learnt(database, agreement.id).kept
-            return _standing_alone(agreement, *stored_local.read(agreement, kept))
+            return _standing_alone(agreement, *read_local(agreement, kept))
     return None
 
 

@@ -38,8 +38,7 @@ from gossipfl.data.readers.layout import Layout
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.schema import Schema
-from gossipfl.data.schema_inference.header import header_columns
-from gossipfl.data.schema_inference.opening import open_file
+from gossipfl.data.schema_inference.opening import header_columns, open_file
 from gossipfl.data.schema_inference.outline import (
     WORD_MAX,
     ColumnOutline,

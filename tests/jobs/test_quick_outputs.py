@@ -5,7 +5,7 @@ import pytest
 
 import gossipfl
 from gossipfl.exports.model_files import decode_trained
-from gossipfl.jobs.answering.quick.outputs import ModelOutputs
+from gossipfl.jobs.answering.quick.keeper import ModelOutputs
 
 
 @pytest.mark.parametrize("has_classes", [False, True])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossipfl.operator.definitions.collecting import WAIT_MAX_S, Collecting
+from gossipfl.operator.definitions.growth import WAIT_MAX_S, Collecting
 
 
 def answer(arrivals_s) -> dict[int, int]:

@@ -1,6 +1,6 @@
-"""Joins the rows of several devices into one table, with the cluster's names, labels and units."""
+"""Joins the rows of several devices into one table, and finds its inputs as the devices would."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -11,6 +11,8 @@ from gossipfl.common.listing import first_names
 from gossipfl.data.cells.units import conversion, stated_unit
 from gossipfl.data.cells.words import FLAGS, find_name, name_key
 from gossipfl.data.cleaning.measures import SAME
+from gossipfl.data.cleaning.meters import only_rises
+from gossipfl.data.cleaning.survey import TOTAL, Finding, survey
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import without_sentinels
 from gossipfl.data.preprocessing.labels import labels_of
@@ -24,6 +26,8 @@ from gossipfl.data.table import Column, Table, joined
 from gossipfl.errors import DataError
 
 PARTIAL: Final = "not in all files"
+# Fewer rows do not show that a column is constant, or that it has too many texts.
+ROWS_MIN: Final = 20
 
 
 def load_fleet(
@@ -34,7 +38,7 @@ def load_fleet(
 ) -> tuple[Table, Grid | None, list[str], list[Table]]:
     """The table, its grid, the inputs that only some devices have, and the rows of each device.
 
-    Raises DataError.
+    All have the cluster's names, labels and units. Raises DataError.
     """
     has_labels = len(targets) == 1 and any(each.format.labels for each in fleet.devices)
     tables = []
@@ -183,3 +187,59 @@ def _completed(table: Table, columns: Sequence[Column]) -> Table:
         values = np.full(len(table), missing, column.values.dtype)
         blanks.append(evolve(column, values=values, added=None, odd=0))
     return table.replaced((*(each for each in table.columns if each not in empty), *blanks))
+
+
+def as_devices_find(
+    findings: Sequence[Finding], devices: Iterable[Table], increases: Collection[str]
+) -> tuple[Finding, ...]:
+    """The findings of the joined rows, without the inputs that the devices leave out.
+
+    Joined rows hide what a node sees: the totals of several devices do not only rise, and their
+    constants differ.
+    devices: the rows of each, in order. They are read only while a column is undecided.
+    increases: totals whose increases are used, so that they stay inputs.
+    """
+    undecided = {
+        each.name: list[Finding]()
+        for each in findings
+        if each.is_input and each.name not in increases
+    }
+    kept = set[str]()
+    for table in devices:
+        first = table.columns[:1]  # only this one can enumerate the rows
+        rest = (column for column in table.columns[1:] if column.name not in kept)
+        for own in survey(table.replaced((*first, *rest)), ()):
+            name = find_name(own.name, undecided)
+            if name is None:
+                continue
+            if own.is_input and not _may_count(own):
+                del undecided[name]
+                kept.add(own.name)
+            elif own.is_input or len(table) >= ROWS_MIN or _counts(own):
+                undecided[name].append(own)
+        if not undecided:
+            break
+    decided = tuple(_decided(each, undecided.get(each.name, ())) for each in findings)
+    has_input = any(each.is_input or each.reason == TOTAL for each in decided)
+    return decided if has_input else tuple(findings)
+
+
+def _decided(joined: Finding, of_devices: Sequence[Finding]) -> Finding:
+    """A total or a row number shows on one device, if it falls on no other."""
+    deciding = [each for each in of_devices if _counts(each)] or of_devices
+    if not deciding or any(each.is_input for each in deciding):
+        return joined
+    own = deciding[0]
+    # --use-column needs the kind that all rows have together.
+    kind = own.kind if own.kind in ("counter", "constant") else joined.kind
+    return evolve(joined, kind=kind, reason=own.reason)
+
+
+def _counts(finding: Finding) -> bool:
+    return finding.kind == "counter" or finding.reason == TOTAL
+
+
+def _may_count(finding: Finding) -> bool:
+    """A short log, or that of a machine that seldom runs, does not show that it has a total."""
+    column = finding.column
+    return column.kind == "numbers" and only_rises(column.numbers()[~column.missing])

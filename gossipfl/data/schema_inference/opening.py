@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from gossipfl.data.cleaning.date_parts import DATE, ORDINAL, part_names
 from gossipfl.data.cleaning.survey import Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline, order, with_durations
 from gossipfl.data.format import PLAIN, FileFormat
@@ -14,7 +15,7 @@ from gossipfl.data.resampling.expiry import HOLD_S
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.schema_inference.choices import NO_CHOICES, Choices
 from gossipfl.data.sources import load
-from gossipfl.data.table import Table
+from gossipfl.data.table import Column, Table
 
 
 def open_file(
@@ -57,3 +58,20 @@ def survey_file(path: Path, given: FileFormat = PLAIN) -> tuple[Finding, ...]:
 def grid_of(choices: Choices) -> Grid | None:
     """The intervals that the user has chosen for rows."""
     return Grid(step_s=choices.every_s, hold_s=HOLD_S) if choices.every_s else None
+
+
+def header_columns(table: Table) -> list[Column]:
+    """All named columns but those with the times of the rows, whatever their readings are.
+
+    A private cluster may know a table's header and its times without noise.
+    """
+    parts = part_names(table.names)
+    has_date = any(set(date) <= parts.keys() for date in (DATE, ORDINAL))
+    of_date = {name for part, name in parts.items() if has_date and part != "hour"}
+    named = (column for column in table.columns if column.name and column.name not in of_date)
+    return [column for column in named if not _is_clock(column)]
+
+
+def _is_clock(column: Column) -> bool:
+    """The time of a rare event is a reading."""
+    return column.kind == "times" and not column.is_duration and bool(column.missing.mean() < 0.5)

@@ -307,7 +307,7 @@ class Proposer:
         findings = survey(table, self.targets)
         if self._devices is None:
             return findings
-        from gossipfl.data.schema_inference.device_findings import as_devices_find
+        from gossipfl.data.schema_inference.fleet_table import as_devices_find
 
         return as_devices_find(findings, self._as_nodes(self._devices), self.choices.increases)
 

@@ -28,8 +28,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.jobs.answering import stored, stored_local
-from gossipfl.jobs.answering.encoding import read_experience
+from gossipfl.jobs.answering import stored
 from gossipfl.jobs.answering.handover import Handover, compare, sample_rows
 from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.lone import LoneModel
@@ -95,7 +94,7 @@ class AnsweringModel:
         self.switching = trio.Lock()
         self.on_switch: Callable[[], None] = lambda: None
         packed = kept.get(stored.EXPERIENCE)
-        self.experience = read_experience(manifest, packed) if manifest else None
+        self.experience = stored.read_experience(manifest, packed) if manifest else None
         self._context = context
         self._manifest = manifest
         self._model = model
@@ -126,7 +125,7 @@ class AnsweringModel:
     def _restore(self) -> FixedModel | None:
         context = self._context
         if can_learn_locally(context):
-            former, experience = stored_local.read(context.agreement, context.saved.kept)
+            former, experience = stored.read_local(context.agreement, context.saved.kept)
             if former is not None and (self._manifest is not None or is_wanted(context, former)):
                 self.experience = experience
                 return former

@@ -8,10 +8,11 @@ from attrs import astuple
 from gossipfl.answers.measured.experience import Experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.jobs.answering import stored, stored_local
+from gossipfl.jobs.answering import stored
 from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.learning.own.stored import OWN_TEMPERATURE
+from gossipfl.runtime.state.saved import LOCAL_STATE
 
 # The number of devices that were revoked with --forget, and the Unix time of --forget-before.
 NO_WITHDRAWALS: Final = 0, 0.0
@@ -41,14 +42,13 @@ class StoreChanges:
             return {OWN_TEMPERATURE: fixed.own.temperature}
         values = {}
         if fixed is not None:
-            encode = stored_local.encode_model if fixed.is_local else stored.encode_fixed
-            values = encode(fixed, self._agreement)
+            values = stored.encode_fixed(fixed, self._agreement)
             if handover is not None:
                 values[stored.HANDOVER] = astuple(handover)
         removed = dict.fromkeys(sorted(self.names))
         self.names = {*values}
         if fixed is not None and fixed.is_local:
-            self.names.update(stored_local.NAMES)
+            self.names.update(stored.LOCAL_NAMES)
         self._base = None if fixed is None else fixed.base
         return removed | values
 
@@ -67,7 +67,8 @@ class StoreChanges:
         self, fixed: FixedModel | None, experience: Experience | None
     ) -> dict[str, Any]:
         if fixed is not None and fixed.is_local:
-            return stored_local.encode_state(fixed, experience)
+            assert fixed.own is not None
+            return {LOCAL_STATE: (float(fixed.own.temperature), experience and experience.encode())}
         if experience is None or (packed := experience.encode()) == self._experience:
             return {}
         self._experience = packed

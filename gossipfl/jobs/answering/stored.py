@@ -4,21 +4,22 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
 
+import msgpack
 import numpy as np
 from attrs import astuple, evolve
 
+from gossipfl.answers.measured.experience import Experience, decode_experience
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.agreement import Agreement
-from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import pack_floats
-from gossipfl.errors import StateError, Untrusted
-from gossipfl.jobs.answering import stored_local
-from gossipfl.jobs.answering.encoding import decode_base, encode_base, read_experience
+from gossipfl.cluster.manifest import Manifest, decode_manifest
+from gossipfl.common.arrays import pack_floats, unpack_floats
+from gossipfl.data.transforms.statistics import Scale
+from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.jobs.answering.handover import Handover
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
 from gossipfl.learning.own import stored as stored_own
 from gossipfl.learning.own.training import FIRST_ROUND
-from gossipfl.runtime.state.saved import ANSWERING_BASE, Saved
+from gossipfl.runtime.state.saved import ANSWERING_BASE, LOCAL_MODEL, LOCAL_STATE, UNREADABLE, Saved
 from gossipfl.runtime.state.shared_model import stored_parameters, stored_scale
 from gossipfl.tasks.live.registry import live_task
 
@@ -30,11 +31,44 @@ HANDOVER: Final = "handover"
 WITHDRAWALS: Final = "withdrawals"
 EXPERIENCE: Final = "experience"
 TEACHERS: Final = "teachers"
-NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES, *stored_local.NAMES
+# A local model belongs to the device, and outlasts each definition.
+LOCAL_NAMES: Final = LOCAL_MODEL, LOCAL_STATE
+NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES, *LOCAL_NAMES
+
+
+def encode_base(base: TrainedModel, agreement: Agreement) -> bytes:
+    """`FixedModel.base`, for a reader that knows this agreement."""
+    body = b"" if base.manifest.id == agreement.id else base.manifest.body
+    scale = () if base.scale is None else (base.scale.mean, base.scale.inverse_deviation)
+    vectors = map(pack_floats, (base.parameters, *scale))
+    return bytes(msgpack.packb([body, float(base.temperature), *vectors]))
+
+
+def decode_base(packed: bytes, agreement: Agreement) -> TrainedModel:
+    """The reverse of `encode_base`. Raises StateError."""
+    with suppress(*UNREADABLE, Untrusted):
+        body, temperature, parameters, *vectors = msgpack.unpackb(packed)
+        own = decode_manifest(body) if body else agreement
+        scale = None
+        if vectors:
+            mean, inverse = map(unpack_floats, vectors)
+            scale = Scale(mean=mean, inverse_deviation=inverse)
+        if isinstance(own, Manifest) and 0 < temperature < np.inf:
+            return TrainedModel(own, unpack_floats(parameters), scale, temperature=temperature)
+    raise StateError("the node's model is of another version: restart the node")
+
+
+def read_experience(manifest: Manifest, packed: bytes | None) -> Experience | None:
+    """None if none is stored, or if it is unreadable. The node then measures it again."""
+    with suppress(*UNREADABLE):
+        return decode_experience(packed, manifest.schema) if packed else None
+    return None
 
 
 def encode_fixed(fixed: FixedModel, agreement: Agreement) -> dict[str, Any]:
-    """The values for the store."""
+    """The large values for the store.  agreement: the cluster's, which a local model suits."""
+    if fixed.is_local:
+        return {LOCAL_MODEL: (agreement.id, encode_base(fixed.base, agreement))}
     values: dict[str, Any] = {ANSWERING_BASE: encode_base(fixed.base, agreement)}
     if fixed.own is not None:
         values[stored_own.OWN_VECTOR] = pack_floats(fixed.own.vector)
@@ -45,7 +79,7 @@ def encode_fixed(fixed: FixedModel, agreement: Agreement) -> dict[str, Any]:
 def read_snapshot(manifest: Manifest, saved: Saved) -> Snapshot:
     """The models that were stored last, or those with which the node will begin."""
     snapshot = read_of_cluster(manifest, saved)
-    local, experience = stored_local.read(manifest, saved.kept)
+    local, experience = read_local(manifest, saved.kept)
     return snapshot if local is None else evolve(snapshot, fixed=local, experience=experience)
 
 
@@ -72,6 +106,40 @@ def _read_fixed(manifest: Manifest, kept: Mapping[str, Any]) -> FixedModel | Non
     return FixedModel(base, stored_own.read_own(kept, base.manifest.model()))
 
 
+def read_local(
+    agreement: Agreement, kept: Mapping[str, Any]
+) -> tuple[FixedModel | None, Experience | None]:
+    """The stored local model, as a device with this agreement uses it.
+
+    A fit replaces a damaged one.
+    """
+    with suppress(KeyError, StateError, TypeError, ValueError):
+        suited_id, packed = kept[LOCAL_MODEL]
+        temperature, packed_experience = kept.get(LOCAL_STATE) or (1.0, None)
+        stored = FixedModel.of_local(decode_base(packed, agreement), float(temperature))
+        local: FixedModel | None = stored
+        if isinstance(agreement, Manifest) and suited_id != agreement.id:
+            local = _continued(stored, agreement)
+        if local is not None:
+            manifest = local.base.manifest
+            has_same_inputs = manifest.schema.names == stored.base.manifest.schema.names
+            return local, read_experience(manifest, packed_experience) if has_same_inputs else None
+    return None, None
+
+
+def _continued(local: FixedModel, new: Manifest) -> FixedModel | None:
+    """The model whose columns and classes begin with those of a later definition, if it suits."""
+    from gossipfl.answers.local.columns import extend  # most nodes never switch
+    from gossipfl.answers.local.definition import is_table, local_manifest
+
+    own = local.base.manifest.schema
+    if not is_table(new):
+        return None
+    with suppress(ConfigError):  # it predicts something else
+        return local.translated(local_manifest(new, extend(new.schema, own, own.row_columns, ())))
+    return None
+
+
 def read_handover(kept: Mapping[str, Any]) -> Handover | None:
     """None unless a former model answered when the node stopped."""
     match kept.get(HANDOVER):
@@ -90,7 +158,7 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
         fixed: FixedModel | None = snapshot.as_fixed(old)
         assert fixed is not None
         is_local = fixed.is_local
-        fixed = stored_local.continued(fixed, new) if is_local else fixed.translated(new)
+        fixed = _continued(fixed, new) if is_local else fixed.translated(new)
     except StateError, Untrusted:  # training had diverged, or the start is lost
         return {}
     if fixed is None:
@@ -101,7 +169,7 @@ def carry_answers(old: Manifest, new: Manifest, saved: Saved) -> dict[str, Any]:
     handover = pending.followed_by(old, new, rounds, had_company=had_company)
     values: dict[str, Any] = {HANDOVER: astuple(handover)}
     if is_local:
-        values |= {name: saved.kept.get(name) for name in stored_local.NAMES}
+        values |= {name: saved.kept.get(name) for name in LOCAL_NAMES}
     else:
         values |= encode_fixed(fixed, new)
     teachers = read_teachers(old, saved.kept)

@@ -1,23 +1,31 @@
 """Calls the `OwnLearner` of local rows on its own clock. It waits for no round and delays none."""
 
+from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
 import trio
 from attrs import evolve
 
+from gossipfl.answers.assessing.measuring import Met, met_before
+from gossipfl.answers.local.columns import widen
 from gossipfl.answers.local.training import FIRST_ROUNDS, Knowledge, LocalTraining
+from gossipfl.answers.own_models import Rehearses
+from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Vector
+from gossipfl.errors import StateError
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.answering.learner import OwnLearner, SharedModel
 from gossipfl.jobs.answering.model import AnsweringModel, LocalRows
+from gossipfl.jobs.answering.others import Others
 from gossipfl.jobs.answering.snapshot import FixedModel
 from gossipfl.jobs.context import JobContext
-from gossipfl.jobs.local.cluster_view import LocalOthers, read_knowledge
 from gossipfl.jobs.local.rows import LocalReader
+from gossipfl.jobs.training.local_training import rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.learning.own.own_model import OwnModel
 from gossipfl.learning.own.training import Moment
+from gossipfl.learning.rehearsal.claims import Claim
 from gossipfl.runtime.flags import until_set
 from gossipfl.runtime.locks import QuickLock
 
@@ -76,7 +84,7 @@ class LocalLearner:
             evolve(context, job=self._reader.job),
             self._inputs,
             self._answering,
-            LocalOthers(context, self._model, self._rehearsing, training),
+            _LocalOthers(context, self._model, self._rehearsing, training),
             model=self._model,
             own=training.own,
             grown_model=lambda: None if self._answering.fixed is None else training.shared(),
@@ -206,3 +214,70 @@ class LocalLearner:
 
 def _has_moved(former: Vector, present: Vector) -> bool:
     return bool(np.linalg.norm(present - former) > MOVED_SHARE * np.linalg.norm(former))
+
+
+def read_knowledge(context: JobContext, model: NodeModel, answering: AnsweringModel) -> Knowledge:
+    """A copy of what the cluster has learnt so far. It changes nothing in the cluster's job."""
+    manifest = context.job.manifest
+    inputs = rows_of(model.training)
+    if manifest is None or inputs is None:
+        return Knowledge()
+    former = () if answering.is_replaced else answering.teachers
+    # Rounds and exchanges go on before a protected cluster trains, with the random first weights.
+    if manifest.start is None and np.array_equal(
+        model.mixer.replica.parameters, manifest.initial()
+    ):
+        return Knowledge(former=former)
+    parameters, _ = model.to_predict_with(None)
+    try:
+        shared = TrainedModel(manifest, parameters.copy(), inputs.scale)
+    except StateError:  # training has diverged
+        return Knowledge(former=former)
+    learner = model.training.learner
+    drawn = learner.drawn_rows() if isinstance(learner, Rehearses) else None
+    return Knowledge(shared, drawn, former)
+
+
+class _LocalOthers(Others):
+    """Its results have the local columns. Without a shared model, the others have met nothing."""
+
+    def __init__(
+        self,
+        context: JobContext,
+        model: NodeModel,
+        rehearsing: Rehearsing | None,
+        training: LocalTraining,
+    ) -> None:
+        super().__init__(context, model, rehearsing)
+        self._training = training
+        self._widened: tuple[Sequence[Claim], list[Claim]] = (), []
+
+    @property
+    def edition(self) -> object:
+        return super().edition, self._training.knowledge.edition
+
+    def claims(self) -> Sequence[Claim]:
+        claims = super().claims()
+        if self._training.knowledge.shared is None:
+            return ()
+        if claims is not self._widened[0]:
+            self._widened = claims, [*map(self._widen_claim, claims)]
+        return self._widened[1]
+
+    def _widen_claim(self, claim: Claim) -> Claim:
+        features = self._training.widen(claim.rows.features)
+        names = self._training.encoding.manifest.schema.names
+        rows = claim.rows.with_features(features, names)
+        return evolve(claim, rows=rows, inside=self._training.widen(claim.inside))
+
+    def met(self) -> list[Met]:
+        knowledge = self._training.knowledge
+        cluster = self._context.job.manifest
+        if cluster is None or not (knowledge.shared or knowledge.former):
+            return []
+        local = self._training.encoding.manifest.schema
+        met = []
+        for each in (*super().met(), *met_before(cluster)):
+            extent = widen(each.extent.astype(np.float32), cluster.schema, local)
+            met.append(evolve(each, extent=extent.astype(np.float64)))
+        return met

@@ -4,7 +4,10 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from gossipfl.answers.local.columns import additions_of
 from gossipfl.answers.local.definition import is_table
+from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.listing import NAMES_MAX, first_names
 from gossipfl.errors import GossipFLError
 from gossipfl.gossip.links.mesh import Mesh
 from gossipfl.gossip.mixing.model import NodeModel
@@ -103,7 +106,7 @@ class LocalLearning:
             self._reader = self._learner = None
 
     async def _open(self, definition: LocalDefinition) -> "LocalReader | None":
-        from gossipfl.jobs.local.cluster_view import read_knowledge
+        from gossipfl.jobs.local.learner import read_knowledge
         from gossipfl.jobs.local.rows import LocalReader
 
         context = self._context
@@ -124,10 +127,8 @@ class LocalLearning:
             self._context.observer.emit("data.warning", warning=warning)
 
     def _report(self, definition: LocalDefinition) -> None:
-        from gossipfl.jobs.local.report import describe_local
-
         cluster = None if definition.stands_alone else self._context.job.manifest
-        if sentence := describe_local(definition.manifest, cluster):
+        if sentence := _describe(definition.manifest, cluster):
             self._context.observer.emit("definition.local", summary=sentence)
 
 
@@ -138,3 +139,17 @@ def may_need_local(context: JobContext, answering: AnsweringModel) -> bool:
     if context.job.has_model:
         return answering.own is not None and answering.own.adapts and is_table(context.agreement)
     return context.definitions is not None and bool(context.definitions.targets())
+
+
+def _describe(local: Manifest, cluster: Manifest | None) -> str:
+    """What a local definition has beyond the cluster's, or "" if only its cleaning and scales."""
+    if cluster is None:
+        columns = first_names(local.schema.row_columns, NAMES_MAX)
+        return f"it learns alone so far, from {columns}"
+    inputs, classes = additions_of(cluster.schema, local.schema)
+    parts = []
+    if inputs:
+        parts.append(f"reads {first_names(inputs, NAMES_MAX)}")
+    if classes:
+        parts.append(f"knows {first_names(classes, NAMES_MAX)}")
+    return f"its own model also {', and '.join(parts)}, unlike the cluster's" if parts else ""

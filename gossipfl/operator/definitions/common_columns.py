@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.opaque_texts import is_opaque, known_form
-from gossipfl.data.cells.units import conversion, find_unit
+from gossipfl.data.cells.units import conversion, find_unit, stated_unit
 from gossipfl.data.cells.words import Names, find_name, name_key, name_words
 from gossipfl.data.quality.spellings import abbreviates
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
@@ -266,6 +266,26 @@ def nearest(column: ColumnOutline, others: list[ColumnOutline]) -> str:
 
     best = max(others, key=likeness, default=None)
     return best.name if best is not None and likeness(best) >= NEAR else ""
+
+
+def lacking_units(offers: Offers, schemas: Sequence[Schema]) -> dict[str, str]:
+    """The unit in the schemas, for each offered column that has none.
+
+    A file of `cluster define --like` can lack units that the models have from a node's --unit.
+    """
+    pairs = list[tuple[str, str]]()
+    for schema in schemas:
+        rules = schema.named_rules.items()
+        pairs += [(name, rule.unit) for name, rule in rules if rule.kind == "number"]
+        pairs += zip(schema.target, schema.units, strict=True)
+    known = {name: unit for name, unit in pairs if stated_unit(unit)}
+    bare = [each.name for offer in offers.values() for each in offer.columns if not each.unit]
+    return {name: known[spelt] for name in bare if (spelt := find_name(name, known))}
+
+
+def with_units(offer: Outline, units: Mapping[str, str]) -> Outline:
+    columns = (evolve(each, unit=units.get(each.name, each.unit)) for each in offer.columns)
+    return evolve(offer, columns=tuple(columns))
 
 
 def with_used_columns(

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 from attrs import Factory, evolve, frozen
 
+from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
@@ -28,9 +29,17 @@ from gossipfl.operator.definitions.merge import (
 )
 from gossipfl.operator.definitions.named_texts import is_protected, named_by_operator, unnamed_texts
 from gossipfl.tasks.conflicts import explained
-from gossipfl.tasks.draft_options import NAMED_COLUMNS, Options, read_specs, unnamed, without_files
+from gossipfl.tasks.draft_options import (
+    ANOMALIES,
+    NAMED_COLUMNS,
+    Options,
+    given_only,
+    read_specs,
+    unnamed,
+    without_files,
+)
 from gossipfl.tasks.manifests import PERSONAL, TRAINING, default_pieces, manifest_for, schema_like
-from gossipfl.tasks.registry import task_name
+from gossipfl.tasks.registry import task_name, task_of
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 if TYPE_CHECKING:
@@ -215,3 +224,35 @@ def _class_weights(old: Manifest, classes: Sequence[str]) -> Collection[float]:
     weights = old.training.class_weights
     known = dict(zip(old.schema.classes, weights, strict=False))
     return tuple(known.get(name, float(np.mean(weights))) for name in classes) if weights else ()
+
+
+def recovered_options(manifest: Agreement) -> dict[str, Any]:
+    """The options of a cluster that has not stored them, as far as its manifest shows them.
+
+    Clusters from --like of releases up to 0.6 have none. `derive` keeps the other fields of such a
+    manifest. Only a model of layers has options of its task.
+    """
+    protection = manifest.protection
+    options: dict[str, Any] = {
+        "scheme": manifest.codec or manifest.scheme,
+        "keep_ratio": manifest.keep_ratio,
+        "trust": manifest.trust,
+        "privacy": protection.privacy.text or None,
+        "secure_aggregation": protection.secure_aggregation,
+        CONTINUAL: protection.is_continual,
+    }
+    if isinstance(manifest, Manifest):
+        widths = hidden_widths(manifest)
+        if widths is not None:
+            options["hidden"] = tuple(widths)
+            options["linear"] = not (widths or manifest.schema.has_features)
+        options |= {"show_predictions": manifest.show_predictions, NAMED_COLUMNS: True}
+        options |= _of_task(manifest)
+    return given_only(options)
+
+
+def _of_task(manifest: Manifest) -> dict[str, object]:
+    schema = manifest.schema
+    if manifest.task_name == ANOMALIES and not is_outlined(schema):
+        return {ANOMALIES: True}
+    return task_of(schema).outline_proposer.options_for(schema)

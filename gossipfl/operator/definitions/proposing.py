@@ -3,14 +3,17 @@
 import math
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from attrs import evolve, frozen
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.offer import COLUMNS_MAX
 from gossipfl.common.durations import SYMBOLS, WORDS, describe_duration
 from gossipfl.common.listing import join_names
+from gossipfl.common.options import flag_of
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, with_names
@@ -29,8 +32,8 @@ from gossipfl.operator.definitions.common_columns import (
     with_optional,
     with_used_columns,
 )
-from gossipfl.operator.definitions.deriving import Former, derive
-from gossipfl.operator.definitions.merge import Needs
+from gossipfl.operator.definitions.deriving import Former, derive, derive_from_file
+from gossipfl.operator.definitions.merge import OF_SCHEMA, Needs, is_outlined
 from gossipfl.operator.definitions.stated_ranges import (
     ask_for_ranges,
     former_ranges,
@@ -60,6 +63,8 @@ from gossipfl.tasks.spec import SELECTORS, ClusterSpec, ModelSpec
 NOT_NAMED: Final = "--use-column adds it"
 _OF_ONE_COLUMN: Final = frozenset({"column", "without", "kind", "states", "range", "fill"})
 _UNITS: Final = (*WORDS[:2], SYMBOLS[2])
+# Offers say nothing about these, since they need the rows themselves.
+_OF_ROWS: Final = frozenset({"plugin", "every"})
 
 
 @frozen
@@ -89,6 +94,52 @@ class Proposal:
     def is_ready(self) -> bool:
         """Whether enough is known."""
         return self.manifest is not None and not self.waits
+
+
+def propose_task(
+    name: str, offers: Offers, options: Options, former: Former | None, like: Path | None
+) -> Proposal:
+    """The next manifest of one task: from a file, the offers of devices, or its present manifest.
+
+    like: the file that the offers describe, if they are not from devices.
+    Raises ConfigError for wrong options.
+    """
+    needs_rows = bool(options.keys() & _OF_ROWS) or options.get("front_end", "none") != "none"
+    if former is not None:
+        schema = former.manifest.schema
+        fits_offer = len({*schema.row_columns, *schema.target}) < COLUMNS_MAX
+        is_cut = any(len(each.columns) >= COLUMNS_MAX for each in offers.values())
+        needs_rows |= not is_outlined(schema) or not fits_offer or (is_cut and schema.is_tabular)
+    if like is not None and (needs_rows or not offers):
+        return Proposal(manifest=derive_from_file(name, options, like, former))
+    if former is not None and (needs_rows or not offers):
+        return _from_manifest(name, options, former, needs_rows=needs_rows)
+    found = propose(name, offers, options, former, like)
+    is_stated = options.keys() & {"range", "states", *SELECTORS}
+    if like is not None and found.manifest is not None and former is None and not is_stated:
+        with suppress(TooFewRows):  # its rows give better pieces and scales than their outline
+            manifest = derive_from_file(name, options, like)
+            # Live devices record at the step of the schema.
+            schema = evolve(manifest.schema, step_s=found.manifest.schema.step_s)
+            return evolve(found, manifest=evolve(manifest, schema=schema))
+    return found
+
+
+def _from_manifest(name: str, options: Options, former: Former, *, needs_rows: bool) -> Proposal:
+    """The columns stay. Layers, messages and the classes that the operator names can change."""
+    schema = former.manifest.schema
+    asked = former.named & OF_SCHEMA - {"states"}
+    if "privacy" in former.named and options.get("privacy") and not schema.input_scale:
+        asked |= {"privacy"}
+    if asked and needs_rows:
+        flag = flag_of(min(asked))
+        return Proposal(problem=f"{flag} needs a sample of this model's data: add --like FILE")
+    if asked:
+        return Proposal()
+    try:
+        return Proposal(manifest=derive(name, Needs(), options, former))
+    except (ConfigError, DataError) as error:
+        return Proposal(problem=str(error))
 
 
 def propose(

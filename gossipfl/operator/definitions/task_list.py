@@ -21,13 +21,10 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, OptionError
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.operator.definitions.changes import changes, fill_changes, is_alike
-from gossipfl.operator.definitions.common_columns import Compared, Offers
-from gossipfl.operator.definitions.deriving import Former, derive
-from gossipfl.operator.definitions.evidence import propose_task
-from gossipfl.operator.definitions.kept_units import lacking_units, with_units
+from gossipfl.operator.definitions.common_columns import Compared, Offers, lacking_units, with_units
+from gossipfl.operator.definitions.deriving import Former, derive, recovered_options
 from gossipfl.operator.definitions.merge import OF_SCHEMA, Needs
-from gossipfl.operator.definitions.proposing import Proposal, about
-from gossipfl.operator.definitions.recovered import recovered_options
+from gossipfl.operator.definitions.proposing import Proposal, about, propose_task
 from gossipfl.operator.definitions.released_settings import released_settings
 from gossipfl.operator.definitions.restrictions import Lacking, find_lacking, noted, with_notes
 from gossipfl.operator.directory import CHOICES, Operator

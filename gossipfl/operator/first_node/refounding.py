@@ -17,7 +17,7 @@ from gossipfl.config import SOURCES, NodeConfig
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import DataError, StateError, TooFewRows, Untrusted
 from gossipfl.node.model_loading import stored_shared
-from gossipfl.operator.definitions.recovered import recovered_options
+from gossipfl.operator.definitions.deriving import recovered_options
 from gossipfl.operator.definitions.released_settings import changed_by
 from gossipfl.operator.definitions.task_list import Task, leaves_out, tasks_of, used_columns
 from gossipfl.operator.directory import Operator

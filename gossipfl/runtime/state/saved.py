@@ -26,7 +26,7 @@ SIGNED_SUMMARIES: Final = "signed summaries"
 OWN_SUMMARIES: Final = "own summaries"
 # The name of the shared model within the one that answers, see jobs/answering/stored.py.
 ANSWERING_BASE: Final = "answering base"
-# The names of a local model and of its measurements, see jobs/answering/stored_local.py.
+# The names of a local model and of its measurements, see jobs/answering/stored.py.
 LOCAL_MODEL: Final = "local model"
 LOCAL_STATE: Final = "local state"
 # What the quick layer cannot find in the rows after a restart.

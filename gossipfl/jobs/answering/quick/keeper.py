@@ -5,8 +5,8 @@ The layer begins with the first label that is fresh. So a node with an old file 
 
 from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
-from typing import Any, Final
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 from attrs import astuple, evolve
@@ -15,12 +15,11 @@ from gossipfl.answers.local.definition import is_table
 from gossipfl.answers.measured.intervals import find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.copies import find_copies
 from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
-from gossipfl.jobs.answering.quick.outputs import ModelOutputs
 from gossipfl.jobs.answering.quick.rows import NewestRows
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
@@ -34,6 +33,9 @@ from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.saved import QUICK_LAYER, UNREADABLE
+
+if TYPE_CHECKING:
+    from gossipfl.answers.assessing.in_kernel import RowAssessor
 
 # Intervals come from the layer's errors if it has this many, and they differ from the model's own
 # by this factor. Otherwise the longer record of the model serves better.
@@ -49,6 +51,27 @@ def can_have_layer(manifest: Manifest) -> bool:
     if spec.loss == "binary" or not (is_table(manifest) and manifest.schema.is_tabular):
         return False
     return spec.outputs <= (CLASSES_MAX if manifest.schema.classes else VALUES_MAX)
+
+
+class ModelOutputs:
+    """The `Model` of a `QuickLayer`. A single lesson takes one kernel, as in `ask`."""
+
+    def __init__(self, model: TrainedModel) -> None:
+        self._model = model
+
+    def __call__(self, readings: Float32Array) -> Float64Array:
+        if len(readings) == 1 and self._assessor is not None:
+            outputs = self._assessor.outputs(readings)
+            if outputs is not None:
+                return outputs.astype(np.float64)
+        with np.errstate(all="ignore"):
+            return self._model.outputs(readings).astype(np.float64)
+
+    @cached_property
+    def _assessor(self) -> "RowAssessor | None":
+        from gossipfl.answers.assessing.in_kernel import RowAssessor  # old files need none
+
+        return RowAssessor.of(self._model)
 
 
 class QuickKeeper:

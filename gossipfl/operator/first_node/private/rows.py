@@ -18,7 +18,7 @@ from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text, labels_of
 from gossipfl.data.results.matching import Cell, Result
-from gossipfl.data.schema_inference.header import header_columns
+from gossipfl.data.schema_inference.opening import header_columns
 from gossipfl.data.table import Column
 from gossipfl.sources.lessons.calls.rows import LessonRows
 
