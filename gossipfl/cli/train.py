@@ -19,9 +19,8 @@ from gossipfl.tasks.spec import SELECTORS
 
 if TYPE_CHECKING:
     from gossipfl.data.preprocessing.arrays import Arrays
-    from gossipfl.data.schema_inference.pictures import PicturesProposal
     from gossipfl.data.schema_inference.proposal import Proposal
-    from gossipfl.data.schema_inference.recordings import RecordingsProposal
+    from gossipfl.data.schema_inference.recordings import FolderProposal
 
 SECTIONS: Final = {
     "Usual options": (
@@ -78,7 +77,7 @@ def command(
     hints = list[str]()
     doubts = list[str]()
 
-    def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
+    def show(proposal: "Proposal | FolderProposal") -> None:
         hints.extend(proposal.hints)
         doubts.extend(getattr(proposal, "doubts", ()))
         dropped = dropped_columns(getattr(proposal, "findings", ()), proposal.schema)

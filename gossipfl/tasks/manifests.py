@@ -43,10 +43,9 @@ from gossipfl.tasks.sound_rows import rows_for_scales
 from gossipfl.tasks.spec import BALANCED, ClusterSpec, ModelSpec
 
 if TYPE_CHECKING:
-    from gossipfl.data.schema_inference.pictures import PicturesProposal
-    from gossipfl.data.schema_inference.recordings import RecordingsProposal
+    from gossipfl.data.schema_inference.recordings import FolderProposal, RecordingsProposal
 
-Show = Callable[["Proposal | RecordingsProposal | PicturesProposal"], None]
+Show = Callable[["Proposal | FolderProposal"], None]
 # Noise changes all parameters of a private model in each step, so more of them have to be sent.
 PRIVATE_KEEP_RATIO: Final = 0.1
 # Inputs of more features are not scaled by the example file, because the manifest would be long.
@@ -282,9 +281,8 @@ def schema_like(
     if isinstance(like, Path) and has_pictures(like):
         return _schema_of_pictures(like, spec, cluster, show)
     is_recorded = isinstance(like, Path) and are_recordings(like, spec)
-    if (
-        is_recorded
-    ):  # dense layers only guess at the samples, so they stay behind the feature extractor
+    # Dense layers only guess at the samples, so they stay behind the feature extractor.
+    if is_recorded:
         spec = attrs.evolve(spec, linear=False, hidden=())
     choices = attrs.evolve(spec.choices(), front_end=_wanted_extractor(spec, cluster))
     if more_classes:

@@ -4,8 +4,9 @@ from pathlib import Path
 from typing import Final
 
 from gossipfl.data.schema import Schema
-from gossipfl.data.schema_inference.pictures import PicturesProposal, propose_pictures
+from gossipfl.data.schema_inference.pictures import propose_pictures
 from gossipfl.data.schema_inference.proposal import UNNAMED
+from gossipfl.data.schema_inference.recordings import FolderProposal
 from gossipfl.data.transforms.picture_inputs import Kind
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.layers import (
@@ -40,7 +41,7 @@ def default_layers(schema: Schema) -> tuple[Layer, ...]:
 
 def propose_for_pictures(
     like: Path, spec: ModelSpec, *, needs_target: bool = True
-) -> PicturesProposal:
+) -> FolderProposal:
     """See `propose_pictures`."""
     choices = spec.choices()
     shape = spec.model.shape if spec.model else ()

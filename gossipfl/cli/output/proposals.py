@@ -29,8 +29,7 @@ from gossipfl.data.table import Column, Table
 from gossipfl.tasks.registry import reporter_of
 
 if TYPE_CHECKING:
-    from gossipfl.data.schema_inference.pictures import PicturesProposal
-    from gossipfl.data.schema_inference.recordings import RecordingsProposal
+    from gossipfl.data.schema_inference.recordings import FolderProposal
 
 SHOWN_ROWS: Final = 3
 SHOWN_COLUMNS: Final = 300
@@ -62,7 +61,7 @@ def plain(proposal: Proposal) -> dict[str, Any]:
     return found | {"notes": [*found["notes"], *proposal.notes, *proposal.hints]}
 
 
-def print_proposal(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
+def print_proposal(proposal: "Proposal | FolderProposal") -> None:
     """Print the columns, the target, the number of examples, and the options that change them."""
     if not isinstance(proposal, Proposal):
         click.echo("\n".join([*proposal.notes, *(f"note: {each}" for each in proposal.hints)]))

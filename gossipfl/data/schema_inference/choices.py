@@ -36,6 +36,7 @@ class Choices:
     plugin: name of an installed task, or "".
     more_classes: those of other devices, which the file lacks.
     keeps_positions: whether those that hardly move are inputs. Not for the model of a cluster.
+    stays_local: whether the schema stays on its device, so that it may hold readings.
     """
 
     columns: tuple[str, ...] = ()
@@ -58,6 +59,7 @@ class Choices:
     plugin: str = ""
     more_classes: tuple[str, ...] = ()
     keeps_positions: bool = False
+    stays_local: bool = False
 
     @property
     def all_kinds(self) -> dict[str, ColumnKind]:

@@ -1,8 +1,10 @@
 """Derives the cluster's schema from the outline of its devices' rows, where no file exists."""
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import ClassVar, Final
+
+from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
@@ -13,7 +15,6 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes
 from gossipfl.data.schema_inference.choices import NO_CHOICES, Choices
 from gossipfl.data.schema_inference.column_rules import MARKED_SHARE
-from gossipfl.data.schema_inference.optional import OptionalInputs
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import DataError, TooFewRows
@@ -36,6 +37,10 @@ class OutlineProposer:
     span_min_s: ClassVar[float] = 0.0
     # Whether the encoding of each column is independent of the others, and so can outlast them.
     has_separate_inputs: ClassVar[bool] = True
+    # Whether a forecast needs all its inputs, since the past of its target is among them.
+    forecast_needs_all: ClassVar[bool] = True
+    # Columns of these kinds are not added to a schema, unless the operator names them.
+    unused_kinds: ClassVar[tuple[ColumnKind, ...]] = ("diagnostic", "total")
 
     def __init__(
         self,
@@ -48,11 +53,6 @@ class OutlineProposer:
         self.named = tuple(targets)
         self.windowing = windowing
         self.choices = choices
-
-    @classmethod
-    def optional_inputs(cls) -> OptionalInputs:
-        """The rules for inputs that only some machines have."""
-        return OptionalInputs(default_rule)
 
     @classmethod
     def options_for(cls, schema: Schema) -> dict[str, object]:
@@ -163,7 +163,36 @@ class OutlineProposer:
         """The schema with the fields of the task.  kinds: of its inputs and targets."""
         return schema
 
+    @classmethod
+    def takes_optional(cls, schema: Schema) -> bool:
+        """Whether the inputs are separate sensors, so that a machine can do without one."""
+        is_whole = schema.is_signal or schema.has_features or schema.dimensions or schema.captures
+        needs_all = cls.forecast_needs_all and schema.windowing.horizon
+        is_fixed = schema.input_scale or schema.plugin or needs_all
+        return bool(schema.row_columns) and not (is_whole or is_fixed)
 
-def default_rule(column: ColumnOutline) -> ColumnRule:
-    """How a column becomes inputs if the operator has chosen nothing for it."""
-    return OutlineProposer(Outline(), (), Windowing(), NO_CHOICES).rule(column)
+    @classmethod
+    def suits(cls, column: ColumnOutline) -> bool:
+        """Whether a further column becomes an input unless the operator says otherwise."""
+        has_readings = column.form in ("number", "switch", "words") and column.has_range
+        return has_readings and column.kind not in cls.unused_kinds
+
+    @classmethod
+    def with_column(cls, schema: Schema, column: ColumnOutline) -> Schema:
+        """With one more input, after all others. The schema needs a recipe."""
+        rule = cls(Outline(), (), schema.windowing, NO_CHOICES).rule(column)
+        name = column.name
+        return evolve(
+            schema,
+            columns=(*schema.row_columns, name),
+            recipe=(*schema.recipe, rule),
+            knots=schema.knots and schema.knots + ((),) * rule.width,
+            kinds=schema.kinds and (*schema.kinds, (name, column.kind)),
+            increases=(*schema.increases, name) if column.kind == "total" else schema.increases,
+        )
+
+    @classmethod
+    def with_optional(cls, schema: Schema, names: Collection[str]) -> Schema:
+        """Machines can then also lack these inputs."""
+        optional = {*schema.optional, *names}
+        return evolve(schema, optional=[name for name in schema.row_columns if name in optional])

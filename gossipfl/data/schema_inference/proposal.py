@@ -115,8 +115,6 @@ class Proposer:
 
     # Whether the model learns one device's readings over time, so that all rows are resampled.
     is_series: ClassVar[bool] = False
-    # Whether the schema stays on its device, so that it may hold readings.
-    stays_local: ClassVar[bool] = False
 
     def __init__(
         self, targets: Sequence[str], windowing: Windowing, choices: Choices, given: FileFormat
@@ -249,10 +247,11 @@ class Proposer:
         if not chosen and not choices.clock:
             raise nothing_to_learn(findings, len(table), table.source, forecast=not classes)
         rules = {each.name: self.rule(each) for each in chosen}
-        if any(rule != ColumnRule() for rule in rules.values()) or choices.clock:
-            # Other devices may have missing readings even if this file has none.
+        has_recipe = any(rule != ColumnRule() for rule in rules.values()) or choices.clock
+        if has_recipe or choices.stays_local:
+            # Other machines and callers may lack readings even if this file has all.
             rules = {each.name: with_fill(rules[each.name], each, choices) for each in chosen}
-        for each in () if self.stays_local else chosen:
+        for each in () if choices.stays_local else chosen:
             if not (choices.keeps_positions and each.reason == FIXED_POSITION):
                 rules[each.name] = without_readings(rules[each.name], each)
         recipe = [*rules.values(), *(ColumnRule(kind="clock", unit=p) for p in choices.clock)]

@@ -10,7 +10,7 @@ from typing import Any, Final
 import attrs
 import numpy as np
 
-from gossipfl.common.listing import count_of, first_names
+from gossipfl.common.listing import count_of, escaped, first_names
 from gossipfl.common.options import flag_of
 from gossipfl.data.cells.positions import name_at, position_names, width_in
 from gossipfl.data.cells.words import find_name
@@ -49,51 +49,34 @@ SEVERAL: Final = "give --target for each, and say --loss-function binary"
 
 
 @attrs.frozen(eq=False)
-class RecordingsProposal:
-    """sample: some raw windows of the schema.  hints: remarks on what is probably not meant.
+class FolderProposal:
+    """The schema for recordings or pictures.
 
-    details: notes on the channels and the rate of captures.
+    notes: how they are understood.  hints: remarks on what is probably not meant.
     """
 
     schema: Schema
     collection: Collection
-    sample: Dataset
-    hints: tuple[str, ...] = ()
-    details: tuple[str, ...] = ()
+    notes: tuple[str, ...]
+    hints: tuple[str, ...]
 
     @property
     def doubts(self) -> tuple[str]:
         """Advice for a model that is no better than a guess."""
         found = self.collection
         other = ", or a column of the files" * self.schema.captures
-        return (
+        text = (
             f"the model has not learnt the labels from {found.shown(found.target)}; if they are "
-            f"not the ones you mean, {found.choice}{other}",
+            f"not the ones you mean, {found.choice}{other}"
         )
+        return (escaped(text),)
 
-    @property
-    def notes(self) -> tuple[str, ...]:
-        """How the recordings are understood."""
-        schema = self.schema
-        found = self.collection
-        rows = schema.windowing.length
-        count = len(found.clips)
-        files = len({clip.path for clip in found.clips})
-        text = count_of(count, "recording")
-        if files < count:
-            text += f" in {count_of(files, 'file')}"
-        text += f", in windows of {rows:,} rows"
-        if schema.rate_hz:
-            text += f" ({rows / schema.rate_hz:.2g} s at {schema.rate_hz:,g} Hz)"
-        if schema.width > 1:
-            text += f" of {schema.width} channels"
-        if schema.target != ("none",):
-            aim = f"{len(schema.classes)} classes" if schema.classes else "values"
-            text += f"; {aim} from {found.shown(found.target)}"
-        if found.group:
-            groups = len({clip.group for clip in found.clips})
-            text += f"; {groups:,} groups from {found.shown(found.group)}"
-        return (text, *self.details)
+
+@attrs.frozen(eq=False)
+class RecordingsProposal(FolderProposal):
+    """sample: some raw windows of the schema."""
+
+    sample: Dataset
 
 
 def propose_recordings(
@@ -147,7 +130,35 @@ def propose_recordings(
         describe_channels(columns if recordings[0].names else shown, left_out),
         describe_rate(rate_hz, origin),
     )
-    return RecordingsProposal(schema, found, sample, hints, details * schema.captures)
+    notes = (_describe(found, schema), *details * schema.captures)
+    return RecordingsProposal(schema, found, notes, hints, sample)
+
+
+def _describe(found: Collection, schema: Schema) -> str:
+    rows = schema.windowing.length
+    count = len(found.clips)
+    files = len({clip.path for clip in found.clips})
+    text = count_of(count, "recording")
+    if files < count:
+        text += f" in {count_of(files, 'file')}"
+    text += f", in windows of {rows:,} rows"
+    if schema.rate_hz:
+        text += f" ({rows / schema.rate_hz:.2g} s at {schema.rate_hz:,g} Hz)"
+    if schema.width > 1:
+        text += f" of {schema.width} channels"
+    return text + describe_aim(found, schema, found.shown(found.target), has_groups=True)
+
+
+def describe_aim(found: Collection, schema: Schema, source: str, *, has_groups: bool) -> str:
+    """Clauses on the labels and the groups, each after a semicolon.  source: of the labels."""
+    text = ""
+    if schema.target != ("none",):
+        aim = f"{len(schema.classes)} classes" if schema.classes else "values"
+        text += f"; {aim} from {source}"
+    if has_groups and found.group:
+        groups = len({clip.group for clip in found.clips})
+        text += f"; {groups:,} groups from {found.shown(found.group)}"
+    return text
 
 
 def aim_of(found: Collection, choices: Choices, *, is_chosen: bool) -> dict[str, Any]:

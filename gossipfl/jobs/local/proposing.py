@@ -11,14 +11,13 @@ from gossipfl.answers.local.columns import extend, with_optional, with_own_posit
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.survey import FIXED_POSITION, Finding
+from gossipfl.data.cleaning.survey import FIXED_POSITION
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import CLASS_ROWS_MIN, ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
-from gossipfl.data.schema_inference.column_rules import with_fill
 from gossipfl.data.schema_inference.proposal import Proposal, Proposer
 from gossipfl.data.table import Table
 from gossipfl.data.windows import Windowing
@@ -42,15 +41,6 @@ class Limits:
     columns: Collection[str] | None
     fixed: Collection[str]
     barred: Collection[str] = ()
-
-
-class _TableProposer(Proposer):
-    """Another machine or a caller can lack a column, so each rule gets a usual reading."""
-
-    stays_local = True
-
-    def rule(self, finding: Finding) -> ColumnRule:
-        return with_fill(super().rule(finding), finding, self.choices)
 
 
 def propose_alone(tables: Sequence[OwnTable], targets: Sequence[str], choices: Choices) -> Schema:
@@ -113,12 +103,12 @@ def choices_of(schema: Schema) -> Choices:
 
 def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
     table = own.table
-    choices = evolve(_for_table(choices, table), keeps_positions=True)
+    choices = evolve(_for_table(choices, table), keeps_positions=True, stays_local=True)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
     elif own.has_values:
         choices = evolve(choices, predict=choices.predict or "value")
-    proposer = _TableProposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
+    proposer = Proposer(targets, Windowing(), choices, FileFormat(labels=own.labels))
     return proposer.propose(table, lambda schema: task_of(schema).builder)
 
 

@@ -132,8 +132,8 @@ def manifest_of_fleet(devices: Sequence[MachineFiles], spec: ModelSpec, show: Sh
 
     manifest = propose(is_unequal=False)
     notes = shown[-1].examples.timeline.table.notes if isinstance(shown[-1], Proposal) else ()
-    optional = task_of(manifest.schema).outline_proposer.optional_inputs()
-    if any(PARTIAL in note for note in notes) and optional.are_possible(manifest.schema):
+    proposer = task_of(manifest.schema).outline_proposer
+    if any(PARTIAL in note for note in notes) and proposer.takes_optional(manifest.schema):
         manifest = propose(is_unequal=True)
     show(shown[-1])
     return manifest

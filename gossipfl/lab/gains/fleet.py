@@ -41,8 +41,7 @@ from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.sound_rows import describe
 
 if TYPE_CHECKING:
-    from gossipfl.data.schema_inference.pictures import PicturesProposal
-    from gossipfl.data.schema_inference.recordings import RecordingsProposal
+    from gossipfl.data.schema_inference.recordings import FolderProposal
 
 # More values are hardly those of devices, and training each alone would take hours.
 DEVICES_MAX: Final = 1000
@@ -166,7 +165,7 @@ def read_whole_devices(
     whole = data if isinstance(data, Arrays) else named[0]
     notes = list[str]()
 
-    def show(proposal: "Proposal | RecordingsProposal | PicturesProposal") -> None:
+    def show(proposal: "Proposal | FolderProposal") -> None:
         notes.extend(proposal.notes)
         if isinstance(proposal, Proposal):
             notes.extend(_describe_constants(proposal, (*spec.choices().without, column or "")))

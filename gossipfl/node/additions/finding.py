@@ -145,7 +145,7 @@ class Finder:
 
 
 def takes_optional(schema: Schema) -> bool:
-    return task_of(schema).outline_proposer.optional_inputs().are_possible(schema)
+    return task_of(schema).outline_proposer.takes_optional(schema)
 
 
 def passing_columns(table: Table, schemas: Sequence[Schema] = ()) -> list[str]:
@@ -209,8 +209,8 @@ def _sensors(
         for each in survey(table, schema.target if schema.classes else ())
         if (each.is_input or each.reason == TOTAL) and not says_events(each.column)
     }
-    optional = task_of(schema).outline_proposer.optional_inputs()
+    proposer = task_of(schema).outline_proposer
     for column in unused:
         is_known = column.known_s >= min(DAY_S, outline.span_s / 2) and column.silent_s <= DAY_S
-        if column.name in inputs and is_known and optional.suits(column):
+        if column.name in inputs and is_known and proposer.suits(column):
             yield column

@@ -89,7 +89,7 @@ def _amended(schema: Schema, needs: Needs, options: Options, named: Set[str]) ->
         schema = _with_ranges(schema, additions.ranges)
         if "without" in named:
             schema = _without_columns(schema, options.get("without", ()))
-    if task_of(schema).outline_proposer.optional_inputs().are_possible(schema):
+    if task_of(schema).outline_proposer.takes_optional(schema):
         schema = _with_columns(schema, needs, options)
     return schema
 
@@ -151,7 +151,7 @@ def _with_ranges(schema: Schema, ranges: Mapping[str, Range]) -> Schema:
 
 def _with_columns(schema: Schema, needs: Needs, options: Options) -> Schema:
     additions = needs.additions
-    inputs = task_of(schema).outline_proposer.optional_inputs()
+    proposer = task_of(schema).outline_proposer
     spec, _ = read_specs(without_files(options, frozenset()))
     choices = spec.choices()
     diagnostics = [name for name, kind in choices.kinds.items() if kind == "diagnostic"]
@@ -159,7 +159,7 @@ def _with_columns(schema: Schema, needs: Needs, options: Options) -> Schema:
     taken += unnamed(options, [each.name for each in additions.columns])
     new = []
     for column in additions.columns:
-        if inputs.suits(column) and not find_name(column.name, taken):
+        if proposer.suits(column) and not find_name(column.name, taken):
             new.append(column)
             taken.append(column.name)
     lacking = [name for name in schema.required_columns if name in additions.lacking]
@@ -169,8 +169,8 @@ def _with_columns(schema: Schema, needs: Needs, options: Options) -> Schema:
         raise DataError("no column would be left that all machines have")
     schema = _with_fills(schema, needs.usual)
     for column in new:
-        schema = inputs.with_column(schema, column)
-    return inputs.with_optional(schema, [*lacking, *(each.name for each in new)])
+        schema = proposer.with_column(schema, column)
+    return proposer.with_optional(schema, [*lacking, *(each.name for each in new)])
 
 
 def _with_fills(schema: Schema, usual: Mapping[str, float]) -> Schema:

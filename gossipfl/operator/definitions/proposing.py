@@ -204,7 +204,7 @@ def propose(
         proposer = proposer_class(outline, spec.target, spec.windowing(), choices)
         schema = proposer.schema()
         if optional := [each.column.name for each in columns if each.is_optional]:
-            schema = proposer.optional_inputs().with_optional(schema, optional)
+            schema = proposer.with_optional(schema, optional)
         if needs_scales and not schema.extractor and not without_range(columns):
             schema = with_scales(schema, used)
         manifest = derive(name, Needs(schema), options, former, like)

@@ -8,9 +8,8 @@ import attrs
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
-from gossipfl.data.schema_inference.optional import OptionalInputs
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline
-from gossipfl.data.schema_inference.outline_proposal import OutlineProposer, default_rule
+from gossipfl.data.schema_inference.outline_proposal import OutlineProposer
 from gossipfl.errors import DataError
 
 # A change from row to row, as a share of the deviation of the readings.
@@ -24,6 +23,8 @@ class AnomalyOutlineProposer(OutlineProposer):
     """All measurements are targets, also those that have not changed yet."""
 
     has_separate_inputs = False
+    forecast_needs_all = False
+    unused_kinds = ("diagnostic",)
 
     @classmethod
     def options_for(cls, schema: Schema) -> dict[str, object]:
@@ -57,24 +58,13 @@ class AnomalyOutlineProposer(OutlineProposer):
         )
 
     @classmethod
-    def optional_inputs(cls) -> OptionalInputs:
-        return OptionalSensors(default_rule)
-
-
-class OptionalSensors(OptionalInputs):
-    """A further measurement is also a target."""
-
-    unused_kinds = ("diagnostic",)
-
-    def needs_all(self, schema: Schema) -> bool:
-        return False
-
-    def with_column(self, schema: Schema, column: ColumnOutline) -> Schema:
+    def with_column(cls, schema: Schema, column: ColumnOutline) -> Schema:
+        """A further measurement is also a target."""
         schema = super().with_column(schema, column)
         if column.form != "number" or column.kind == "state":
             return schema
         choices = Choices(anomalies=schema.anomalies)
-        scale = AnomalyOutlineProposer(Outline(), (), schema.windowing, choices).scale(column)
+        scale = cls(Outline(), (), schema.windowing, choices).scale(column)
         units = (*(schema.target_units or [""] * len(schema.target)), column.unit)
         return attrs.evolve(
             schema,
@@ -84,7 +74,8 @@ class OptionalSensors(OptionalInputs):
             target_units=units if any(units) else (),
         )
 
-    def with_optional(self, schema: Schema, names: Collection[str]) -> Schema:
+    @classmethod
+    def with_optional(cls, schema: Schema, names: Collection[str]) -> Schema:
         """The detectors know absent sensors by their marks."""
         rules = schema.named_rules.items()
         recipe = [attrs.evolve(rule, marked=rule.marked or name in names) for name, rule in rules]
