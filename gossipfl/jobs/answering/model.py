@@ -34,7 +34,6 @@ from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.lone import LoneModel
 from gossipfl.jobs.answering.quick.keeper import QuickKeeper
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
-from gossipfl.jobs.answering.store_changes import StoreChanges
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.rollouts.releases import Releases
@@ -83,7 +82,8 @@ class AnsweringModel:
         manifest = context.job.manifest
         kept = context.saved.kept
         self.teachers = stored.read_teachers(manifest, kept) if manifest else []
-        self._changes = StoreChanges(context.agreement, kept, has_teachers=bool(self.teachers))
+        has_teachers = bool(self.teachers)
+        self._changes = stored.StoreChanges(context.agreement, kept, has_teachers=has_teachers)
         self.own = _open_own(context, model.training.learner)
         self._adapts = self.own is not None and self.own.adapts
         may_be_local = self._adapts and can_learn_locally(context)

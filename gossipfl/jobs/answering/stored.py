@@ -34,6 +34,8 @@ TEACHERS: Final = "teachers"
 # A local model belongs to the device, and outlasts each definition.
 LOCAL_NAMES: Final = LOCAL_MODEL, LOCAL_STATE
 NAMES: Final = ANSWERING_BASE, HANDOVER, *stored_own.NAMES, *LOCAL_NAMES
+# The number of devices that were revoked with --forget, and the Unix time of --forget-before.
+NO_WITHDRAWALS: Final = 0, 0.0
 
 
 def encode_base(base: TrainedModel, agreement: Agreement) -> bytes:
@@ -208,3 +210,62 @@ def _meaning(manifest: Manifest) -> object:
     schema = manifest.schema
     units = [rule.unit for rule in schema.rules]
     return schema.names, schema.offsets, units, schema.increases, schema.target, schema.units
+
+
+class StoreChanges:
+    """Remembers what the store has, so that only changes are written.
+
+    Each method returns values by name, which the caller has to store. None deletes one.
+
+    names: of the stored values of the fixed model.  withdrawals: the stored ones.
+    """
+
+    def __init__(
+        self, agreement: Agreement, kept: Mapping[str, Any], *, has_teachers: bool
+    ) -> None:
+        self.names = {name for name in NAMES if kept.get(name)}
+        self.withdrawals = tuple(kept.get(WITHDRAWALS) or NO_WITHDRAWALS)
+        self._agreement = agreement
+        self._has_teachers = has_teachers
+        self._experience = kept.get(EXPERIENCE)
+        self._base: TrainedModel | None = None
+
+    def of_model(self, fixed: FixedModel | None, handover: Handover | None) -> dict[str, Any]:
+        """The vectors are large and seldom change, so they are written only then."""
+        if fixed is not None and fixed.base is self._base:
+            if fixed.own is None or fixed.is_local:
+                return {}
+            return {stored_own.OWN_TEMPERATURE: fixed.own.temperature}
+        values = {}
+        if fixed is not None:
+            values = encode_fixed(fixed, self._agreement)
+            if handover is not None:
+                values[HANDOVER] = astuple(handover)
+        removed = dict.fromkeys(sorted(self.names))
+        self.names = {*values}
+        if fixed is not None and fixed.is_local:
+            self.names.update(LOCAL_NAMES)
+        self._base = None if fixed is None else fixed.base
+        return removed | values
+
+    def of_forgetting(
+        self, withdrawals: tuple[float, ...], *, has_teachers: bool
+    ) -> dict[str, Any]:
+        values: dict[str, Any] = {}
+        if self._has_teachers and not has_teachers:
+            values[TEACHERS] = None
+            self._has_teachers = False
+        if withdrawals != self.withdrawals:
+            values[WITHDRAWALS] = self.withdrawals = withdrawals
+        return values
+
+    def of_experience(
+        self, fixed: FixedModel | None, experience: Experience | None
+    ) -> dict[str, Any]:
+        if fixed is not None and fixed.is_local:
+            assert fixed.own is not None
+            return {LOCAL_STATE: (float(fixed.own.temperature), experience and experience.encode())}
+        if experience is None or (packed := experience.encode()) == self._experience:
+            return {}
+        self._experience = packed
+        return {EXPERIENCE: packed}
