@@ -28,6 +28,19 @@ class Plugin(EncodedRegression):
     def encode(self, values): return np.log(values)
     def decode(self, outputs): return np.exp(outputs)
 """
+OWN_PROPOSER = """
+import attrs
+from gossipfl.plugins import Regression
+class Plugin(Regression):
+    class proposer(Regression.proposer):
+        def rule(self, finding):
+            is_marked = finding.kind == "number" and finding.column.name == "visits"
+            return attrs.evolve(super().rule(finding), marked=is_marked)
+        def schema(self, timeline, findings, grid):
+            return attrs.evolve(super().schema(timeline, findings, grid), step_s=7.0)
+        def hints(self, timeline, found):
+            yield f"look at {self.targets[0]}"
+"""
 SHORT = {"epochs": 5, "models": 1}
 
 
@@ -65,6 +78,17 @@ def test_train_reports_errors_in_the_unit_of_the_column(house, run):
     found = json.loads(run("train", house, *options, "--test", house, "--json")[1])
     for each in ("validation", "test"):
         assert 5 < found[each]["targets"]["power"]["rmse"] < 40  # the noise is 15 W
+
+
+def test_a_plugin_changes_the_rules_the_schema_and_the_hints_of_a_proposal(offer, house):
+    offer("marks", "gossipfl.tasks", "marks", OWN_PROPOSER)
+    shown = []
+    options = {"target": ("power",), "plugin": "marks"}
+    (manifest,) = make_manifests("houses", [options], Path(house), shown.append)
+    marked = [name for name, rule in manifest.schema.named_rules.items() if rule.marked]
+    assert marked == ["visits"]
+    assert manifest.schema.step_s == 7.0
+    assert shown[0].hints == ("look at power",)
 
 
 def test_a_simulation_learns_the_encoded_values(house):
