@@ -9,13 +9,14 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.assessing.assessment import Assessment, assess
 from gossipfl.answers.trained import UsableModel
-from gossipfl.common.arrays import Float32Array, IndexArray, Mask
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.inputs import Inputs
-from gossipfl.data.streaming.stream import stream_rows, stream_windows
-from gossipfl.data.table import Column, Table
+from gossipfl.data.schema import Schema
+from gossipfl.data.streaming.stream import PipedRow, stream_rows, stream_windows
+from gossipfl.data.table import Column
 
 BATCH: Final = 4096
 # `assess`, with the caller's options.
@@ -93,34 +94,25 @@ def predict_stream(
     """
     schema = model.manifest.schema
     reading = given, model.row_scale, stream.ready, note
-    empty: Table | None = None  # the latest row without any reading
-    gaps: Mapping[str, Mask] = {}  # of the latest row
-
-    def note_gaps(newest: Mapping[str, Mask]) -> None:
-        nonlocal gaps
-        gaps = newest
-
-    def skip(row: Table) -> None:
-        nonlocal empty
-        if empty is None:
-            note("rows without any reading get no prediction")
-        empty = row
-
     if schema.is_signal and schema.windowing.length > 1:
         windows = stream_windows(stream.lines, stream.name, ExampleBuilder(schema), *reading)
     else:
-        rows = stream_rows(
-            stream.lines, stream.name, schema, *reading, on_empty=skip, on_gaps=note_gaps
-        )
-        rolled = schema.windowing.roll((row, values.tolist()) for row, values in rows)
-        windows = (
-            (row, schema.features_of(np.array([each], np.float32))[0]) for row, each in rolled
-        )
-    for row, features in windows:
-        if row is empty:
+        windows = _roll(stream_rows(stream.lines, stream.name, schema, *reading), schema)
+    has_noted = False
+    for row in windows:
+        if row.is_empty:
+            if not has_noted:
+                note("rows without any reading get no prediction")
+            has_noted = True
             continue
-        values = features[None]
+        values = row.values[None]
         if stream.present is not None:
             model = stream.present()
-        assessment = assess(model, values, gaps=gaps)
-        yield PredictedBatch.of(row.lines, join_clock(row)[1], values, assessment)
+        assessment = assess(model, values, gaps=row.gaps)
+        yield PredictedBatch.of(row.table.lines, join_clock(row.table)[1], values, assessment)
+
+
+def _roll(rows: Iterator[PipedRow], schema: Schema) -> Iterator[PipedRow]:
+    """The last row of each window, with the inputs of the whole window."""
+    for row, readings in schema.windowing.roll((row, row.values.tolist()) for row in rows):
+        yield row._replace(values=schema.features_of(np.array([readings], np.float32))[0])

@@ -60,4 +60,4 @@ def test_models_know_the_codes_of_their_inputs(tmp_path):
     for given, value in ((PLAIN, 85.0), (PLAIN.after(found), filled)):
         assert read_inputs(row, schema, given, None).values.item() == value
         rows = stream_rows(iter(["outdoor", "85.0"]), "pipe", schema, given, None)
-        assert [values.item() for _, values in rows] == [value]
+        assert [values.item() for _, values, *_ in rows] == [value]

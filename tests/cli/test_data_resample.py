@@ -134,7 +134,7 @@ def test_where_also_holds_for_rows_of_a_pipe():
     lines = iter(["room,a\n", "hall,1\n", "shed,2\n", "attic,3\n", "hall,4\n"])
     given = FileFormat(where=(("room", "hall"), ("room", "attic")))
     rows = stream_rows(lines, "pipe", Schema(columns=("a",), target="y"), given, None)
-    assert [values[0] for _, values in rows] == [1, 3, 4]
+    assert [values[0] for _, values, *_ in rows] == [1, 3, 4]
 
 
 def test_a_rare_state_is_held_between_rows_that_other_sensors_write_together(tmp_path):

@@ -167,5 +167,5 @@ def test_a_stream_yields_each_row_without_waiting_for_the_next():
 
     schema = Schema(columns=("a", "b"), target="y", windowing=Windowing(length=2, horizon=5))
     rows = stream_rows(lines(), "test", schema, PLAIN, None)
-    found = [(*row.lines, values.tolist()) for row, values in (next(rows), next(rows))]
+    found = [(*row.lines, values.tolist()) for row, values, *_ in (next(rows), next(rows))]
     assert found == [(2, [2, 1]), (3, [4, 3])]

@@ -206,7 +206,7 @@ def score_stream(
     rows = stream_rows(
         stream.lines, stream.name, whole, given, far, stream.ready, report, exact_increases=True
     )
-    for number, (arrived, _) in enumerate(rows):
+    for number, (arrived, *_) in enumerate(rows):
         if not number and scores_readings(schema):
             note(f"not each row gets a line: {_why(model)}")
         if (row := pace.take(arrived)) is None:

@@ -111,11 +111,13 @@ def test_a_lone_code_is_missing_in_files_and_streams(tmp_path):
         array = np.array([[code]], np.float32)
         assert flat_features("an array", array, schema, scale).tolist() == [[8]]
         lines = iter(row.read_text().splitlines())
-        assert [v.tolist() for _, v in stream_rows(lines, "pipe", schema, PLAIN, scale)] == [[8]]
+        assert [v.tolist() for _, v, *_ in stream_rows(lines, "pipe", schema, PLAIN, scale)] == [
+            [8]
+        ]
     # Without a scale, a stream has to show what is usual.
     path = write(tmp_path / "stream.csv", [*outdoor[:50], 85.0, 12.5], heating=False)
     found = stream_rows(iter(path.read_text().splitlines()), "pipe", schema, PLAIN, None)
-    assert [v.item() for _, v in found][-2:] == [0, 12.5]
+    assert [v.item() for _, v, *_ in found][-2:] == [0, 12.5]
 
 
 def test_a_known_code_is_missing_unless_the_file_has_readings_around_it():

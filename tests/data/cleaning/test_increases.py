@@ -36,7 +36,7 @@ def test_a_total_is_replaced_by_what_was_added_since_the_previous_row(tmp_path):
     assert (schema.columns, schema.increases) == (("meter",), ("meter",))
     found = read_inputs(path, schema, PLAIN, None).values[:, 0]
     assert found[1:].tolist() == pytest.approx(ADDED[1:], abs=1e-4)
-    piped = [row[0] for _, row in stream_rows(iter(lines), "pipe", schema, PLAIN, None)]
+    piped = [row[0] for _, row, *_ in stream_rows(iter(lines), "pipe", schema, PLAIN, None)]
     assert piped[1:] == pytest.approx(ADDED[1:], abs=1e-4)
     write(path, ADDED, rows=230)
     file = GrowingFile(path, task_of(schema).builder)
@@ -210,7 +210,7 @@ def test_a_faulty_reading_in_a_stream_adds_nothing(tmp_path):
     for fault in ("0", "99999", "-1", ""):
         lines[100] = f"{date},{fault},{door}"
         rows = stream_rows(iter(lines), "pipe", schema, PLAIN, None)
-        found = [row[0] for _, row in rows]
+        found = [row[0] for _, row, *_ in rows]
         assert (found[0], found[99]) == (filled, filled)
         assert found[100] == pytest.approx(ADDED[99] + ADDED[100], abs=1e-4)
         path.write_text("\n".join(lines) + "\n")
@@ -223,5 +223,5 @@ def test_the_first_rows_of_a_stream_never_add_the_whole_total(tmp_path, first):
     lines = write(path, ADDED)
     schema = propose_schema(path, ("door",), choices=CHOICES).schema
     piped = [lines[0], f"2025-03-01 00:00,{first},1", "2025-03-01 00:15,7300.9,0"]
-    found = [row[0] for _, row in stream_rows(iter(piped), "pipe", schema, PLAIN, np.zeros(1))]
+    found = [row[0] for _, row, *_ in stream_rows(iter(piped), "pipe", schema, PLAIN, np.zeros(1))]
     assert max(found) < 1

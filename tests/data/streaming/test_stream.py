@@ -22,7 +22,7 @@ FORMS = {
 
 def rows(text, ready=0, schema=SCHEMA):
     lines = iter(text.splitlines(keepends=True))
-    return [row.tolist() for _, row in stream_rows(lines, "pipe", schema, PLAIN, None, ready)]
+    return [row.tolist() for _, row, *_ in stream_rows(lines, "pipe", schema, PLAIN, None, ready)]
 
 
 @pytest.mark.parametrize("ready", [0, 1, 4])

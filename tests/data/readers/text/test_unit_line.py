@@ -37,7 +37,7 @@ def test_a_file_and_a_stream_are_converted_to_the_unit_of_the_model(tmp_path, he
         again = section(header.replace('"hall"', '"hall","east"'), "°C")
         lines = iter((later + again).splitlines(keepends=True))
         rows = stream_rows(lines, "pipe", schema, PLAIN, None, ready)
-        assert [row[1] for _, row in rows] == pytest.approx(CELSIUS * 2, abs=1e-3)
+        assert [row[1] for _, row, *_ in rows] == pytest.approx(CELSIUS * 2, abs=1e-3)
 
 
 @pytest.mark.parametrize("header", HEADERS)
