@@ -15,7 +15,7 @@ from gossipfl.common.listing import join_names
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.recordings.wav import MARKS
-from gossipfl.data.records.samples import split_line
+from gossipfl.data.records.lines.samples import split_line
 from gossipfl.data.table import Column
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.unused_security import find_unused

@@ -14,7 +14,7 @@ from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cells.machines import front_end_column
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.levels import Levels
-from gossipfl.data.records.samples import kept_places
+from gossipfl.data.records.lines.samples import kept_places
 from gossipfl.data.schema import COLUMNS_MAX, Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError, Unreachable

@@ -10,7 +10,7 @@ from gossipfl.common.addresses import BROKERS, COMMAND, SOUND_CARD, Address, is_
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.wav import CHANNELS_MAX, Encoding, SampleFormat
-from gossipfl.data.records.samples import kept_places
+from gossipfl.data.records.lines.samples import kept_places
 from gossipfl.data.windows import RATE_MAX_HZ
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.child import Receive

@@ -11,12 +11,12 @@ import numpy as np
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.recordings.captures import channel_names
 from gossipfl.data.recordings.wav import MARKS, SampleFormat
-from gossipfl.data.records.samples import (
-    MESSAGE_BYTES_MAX,
-    SAME_ROWS,
+from gossipfl.data.records.lines.samples import (
+    NO_TEXT,
     VECTOR_MAX,
+    SampleLines,
+    advise_sender,
     kept_places,
-    read_values,
 )
 from gossipfl.errors import DataError
 from gossipfl.sources.windows.address import RAW_EXAMPLE, StreamAddress
@@ -53,8 +53,7 @@ class LineCapture:
         self._clock = clock
         self._writer = CsvRows(file) if isinstance(file, io.TextIOBase) else cast(Rows, file)
         self.pace, self.rate_hz, self.rows, self.skipped = Pace(), address.rate_hz, 0, 0
-        # A port can be opened in the middle of a line.
-        self._rest = b"" if address.port is None else b"\xff"
+        self._lines = SampleLines(is_lossy=address.port is not None)
         self._waiting: list[tuple[float, _Form, list[str]]] = []  # with the pause before each
         self._headers: dict[int, tuple[str, ...]] = {}  # by their number of names
         self._form: _Form | None = None
@@ -66,7 +65,6 @@ class LineCapture:
         self._damaged = 0
         self._fault = ""
         self._is_stated = bool(address.rate_hz)
-        self._is_first = True
         self.is_wide = False
         self._raw: RawDecoder | WavDecoder | None = None
         if address.pcm is not None:
@@ -79,23 +77,17 @@ class LineCapture:
         """Whether any have arrived."""
         return bool(self.rows or self._waiting)
 
-    def _lines(self, content: bytes) -> Iterator[tuple[_Form, list[str]]]:
-        *lines, rest = (self._rest + content).replace(b"\r", b"\n").split(b"\n")
-        self._rest = rest if len(rest) <= MESSAGE_BYTES_MAX else b"\xff\0"
-        if not lines and b"\0" in rest:
+    def _parse(self, content: bytes) -> Iterator[tuple[_Form, list[str]]]:
+        lines = [*self._lines.feed(content)]
+        if not lines and b"\0" in self._lines.rest:
             self._damaged += 1
-        for line in filter(None, lines):
-            text = line.decode(errors="replace")
-            if "\ufffd" in text or "\0" in text:
-                self._damaged += self._address.port is None or not self._is_first
-                self._is_first = False
+        for text, values in lines:
+            if values is None:
+                self._damaged += bool(text)
+                if text not in ("", NO_TEXT):
+                    self._fault = f"lines that {text}. {advise_sender(text)}"
                 continue
-            try:
-                names, rows, rate_hz, beside, _ = read_values(text)
-            except DataError as error:
-                self._damaged = self._damaged + 1
-                self._fault = f"lines that {error}. {SAME_ROWS}"
-                continue
+            names, rows, rate_hz, beside, _ = values
             if rate_hz and not self._address.rate_hz:
                 if self._is_stated and rate_hz != self.rate_hz:
                     raise DataError(
@@ -175,7 +167,7 @@ class LineCapture:
         if isinstance(self._raw, WavDecoder):
             found = [*self._sound(self._raw, content)]
         else:
-            found = [*(self._samples(self._raw, content) if self._raw else self._lines(content))]
+            found = [*(self._samples(self._raw, content) if self._raw else self._parse(content))]
         if self._damaged >= DAMAGED_MAX:
             self._check_text()
         if not found:

@@ -6,7 +6,8 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Final
+from itertools import groupby
+from typing import Final, cast
 
 import numpy as np
 
@@ -17,14 +18,9 @@ from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recordings.units import Change, stream_changes
 from gossipfl.data.recordings.windows import SAMPLE_MAX, window_shape
-from gossipfl.data.records.lines.framing import LINE_BYTES_MAX, is_overlong
-from gossipfl.data.records.samples import (
-    MESSAGE_BYTES_MAX,
-    is_counter,
-    read_values,
-)
+from gossipfl.data.records.lines.framing import LINE_BYTES_MAX
+from gossipfl.data.records.lines.samples import CUT, SampleLines, is_counter
 from gossipfl.data.schema import Schema
-from gossipfl.errors import DataError
 from gossipfl.sources.windows.pcm import Block, Gap
 
 # A step of a counter is a gap from this multiple of its usual one on.
@@ -33,8 +29,9 @@ GAP_STEPS: Final = 1.75
 VALUE_BYTES = 24
 WIDE = 16
 _NUMBERS: Final = re.compile(rb"\xff?[-+.\deE,;\s]+|[\[{][ -~]*")
-# The cause of a gap before a row, its numbers and its label.
-Row = tuple[str, list[float], str]
+_DAMAGED: Final = Gap("damaged lines")
+# Its numbers and its label.
+Row = tuple[list[float], str]
 # Where a line has the channels, the label and a counter.
 Places = tuple[list[int], int | None, int | None]
 
@@ -46,15 +43,21 @@ class LineDecoder:
     """
 
     def __init__(
-        self, schema: Schema, given: FileFormat, names: Sequence[str], rate_hz: float
+        self,
+        schema: Schema,
+        given: FileFormat,
+        names: Sequence[str],
+        rate_hz: float,
+        is_lossy: bool = False,
     ) -> None:
-        """names: of the values of a line, in their order."""
+        """names: of the values of a line, in their order.  is_lossy: see `SampleLines`."""
         (self._length, self._channels) = window_shape(schema)
         self._rate_hz = rate_hz
         self._stated_hz = rate_hz
         self._model_hz = schema.rate_hz
         self.is_wide = False
-        self._bytes_max = max(LINE_BYTES_MAX, VALUE_BYTES * self._length * self._channels)
+        bytes_max = max(LINE_BYTES_MAX, VALUE_BYTES * self._length * self._channels)
+        self._lines = SampleLines(bytes_max, is_lossy=is_lossy)
         self._classes = {*map(label_key, ("", *schema.classes, *dict(given.labels)))}
         self._word = self._offered_word = ""  # as `_form` and `_offered`, if it is no class
         self._wanted = given.own(() if is_from_windows(schema) else schema.row_columns, schema)
@@ -62,9 +65,7 @@ class LineDecoder:
         self._names = tuple(names)
         self._is_named = bool(names)
         self._known: tuple[tuple[str, ...], Places | None] = (), None
-        self._rest = b""
         self.unread = ""
-        self._is_first = False
         self._given = given
         self._model_names = schema.row_columns if self._wanted else ()
         self._changes: tuple[tuple[str, ...] | None, list[Change]] = None, []
@@ -82,110 +83,59 @@ class LineDecoder:
     @property
     def is_in_line(self) -> bool:
         """Whether the start of a line of numbers has arrived, and no former one was wrong."""
-        return not self.unread and bool(_NUMBERS.fullmatch(self._rest))
-
-    def skip_line(self) -> None:
-        """The first bytes can be the end of a line, whose first number then lacks digits."""
-        self._rest = b"\xff"
-        self._is_first = True
+        return not self.unread and bool(_NUMBERS.fullmatch(self._lines.rest))
 
     def feed(self, content: bytes) -> Iterator[Block | Gap]:
-        *lines, rest = (self._rest + (content or b"\n")).replace(b"\r", b"\n").split(b"\n")
-        self._rest = rest if self._fits(rest) else b"\xff"
-        if not self._fits(rest):
-            self.unread = self._why_damaged(rest)
-        rows = list[list[float]]()
-        labels = list[str]()
-        for found in self._read_lines(lines):
-            if isinstance(found, float):
-                yield from self._block(rows, labels)
-                rows = []
-                labels = []
-                self._rate_hz = found
-                continue
-            if found is None:
-                continue
-            if isinstance(found, Block):
-                yield from self._block(rows, labels)
-                yield Gap()
-                yield found
-                yield Gap(is_end=True)
-                rows = []
-                labels = []
-                continue
-            gap, row, label = found
-            if gap:
-                yield from self._block(rows, labels)
-                yield Gap(gap)
-                rows = []
-                labels = []
-            if row:
-                rows.append(row)
-                labels.append(label)
-        yield from self._block(rows, labels)
+        # Successive rows with one rate are a block.
+        runs = groupby(self._read_lines(content), lambda x: (type(x) is tuple, self._rate_hz))
+        for (are_rows, rate_hz), run in runs:
+            if are_rows:
+                rows, labels = zip(*run, strict=True)
+                yield Block(np.array(rows, np.float32), rate_hz, labels if any(labels) else ())
+            else:
+                yield from cast(Iterator[Block | Gap], run)
 
-    def _block(self, rows: list[list[float]], labels: list[str]) -> Iterator[Block]:
-        if rows:
-            yield Block(np.array(rows, np.float32), self._rate_hz, labels if any(labels) else ())
-
-    def _fits(self, line: bytes) -> bool:
-        is_json = line.startswith((b"{", b"["))
-        return len(line) <= max(self._bytes_max, MESSAGE_BYTES_MAX * is_json)
-
-    def _why_damaged(self, line: bytes) -> str:
-        if not self._fits(line) and is_overlong(line.removeprefix(b"\xff")):
-            most = max(self._bytes_max, MESSAGE_BYTES_MAX * line.startswith((b"{", b"[")))
-            return f"are longer than {most // 1024} kB"
-        is_tail = line.startswith(b"\xff") and self.unread.startswith("are longer")
-        return self.unread if is_tail else "are no text"
-
-    def _read_lines(self, lines: list[bytes]) -> Iterator[Row | Block | float | None]:
-        """A float is the rate that a message states for the rows that follow."""
-        for line in filter(None, lines):
-            text = line.decode(errors="replace") if self._fits(line) else "\0"
-            if "\ufffd" in text or "\0" in text:
-                is_skipped = self._is_first
-                self._is_first = False
-                self.unread = "" if is_skipped else self._why_damaged(line)
-                yield "damaged lines", [], ""
+    def _read_lines(self, content: bytes) -> Iterator[Row | Block | Gap]:
+        for text, values in self._lines.feed(content or b"\n"):
+            if values is None:
+                self.unread = text
+                yield _DAMAGED
                 continue
-            try:
-                values = read_values(text)
-            except DataError as error:
-                self.unread = str(error)
-                yield "damaged lines", [], ""
-                continue
-            if not self._stated_hz and values.rate_hz not in (0, self._rate_hz):
-                yield values.rate_hz
+            self._rate_hz = self._stated_hz or values.rate_hz or self._rate_hz
             names = values.names
             if values.short != names and values.short:
                 names = _wanted_names(names, values.short, (*self._wanted, self._target))
             for cells in values.rows:
-                yield self._read(text, names, cells)
+                yield from self._read(text, names, cells)
+        if self._lines.rest == CUT:  # its end may never come
+            self.unread = self._lines.fault
 
-    def _read(self, line: str, names: tuple[str, ...], cells: list[str]) -> Row | Block | None:
-        """None for a message."""
+    def _read(
+        self, line: str, names: tuple[str, ...], cells: list[str]
+    ) -> Sequence[Row | Block | Gap]:
+        """Nothing for a message."""
         is_bare = not (names or self._names) and len(cells) > self._channels + 1
         if is_bare and (window := self._window(cells)):
             self.unread = ""
             self.is_wide = False
-            return window
+            return Gap(), window, Gap(is_end=True)
         self.is_wide = is_bare and sum(map(is_plain, cells)) >= self._channels + WIDE
         if self.is_wide:
             self.unread = (
                 f"have {len(cells):,} values, but a row has {self._channels}, and a window of "
                 f"{self._length:,} rows has {self._length * self._channels:,}"
             )
-            return ("damaged lines", [], "") if self.has_rows else None
+            return [_DAMAGED] if self.has_rows else []
         if not names and not any(map(is_plain, cells)):
             header = tuple(each.strip() for each in cells)
             if not self._is_named and header and self._is_header(header):
                 self._names = header
-                return None
+                return []
             self.unread = self.unread or f"have no numbers, such as {line[:60]!r}"
-            return None if not any(map(str.isdigit, line)) else ("damaged lines", [], "")
+            return [_DAMAGED] if any(map(str.isdigit, line)) else []
         is_renamed = self._is_named and len(self._names) == len(names)
-        places = self._find(self._names if is_renamed else names or self._names, cells)
+        own = self._names if is_renamed else names or self._names
+        places = self._find(own, cells)
         try:
             if places is None:
                 raise ValueError
@@ -201,22 +151,22 @@ class LineDecoder:
         except ValueError:
             wanted = ", ".join(self._wanted[:8]) or f"{self._channels} numbers"
             self.unread = f"do not have {wanted}, such as {line[:60]!r}"
-            return None if self._wanted and self._is_other(names) else ("damaged lines", [], "")
+            return [] if self._wanted and self._is_other(names) else [_DAMAGED]
         _, label, counter = places
         text = "" if label is None else cells[label].strip()
         word = "" if names or self._names or label_key(text) in self._classes else text
         former = self._offered_word
         self._offered_word = word
         if word and word not in (former, self._word):
-            return None  # a message such as "battery 3.7", or the first line of an unknown class
+            return []  # a message such as "battery 3.7", or the first line of an unknown class
         is_changed |= self.has_rows and word != self._word
         self.unread = ""
         self._form = form
         self._word = word
         is_lost = counter is not None and self._skips(cells[counter])
         gap = "lines with other names" if is_changed else "lost lines" * is_lost
-        own = self._names if is_renamed else names or self._names
-        return gap, self._converted(row, own and tuple(own[at] for at in places[0])), text
+        row = self._converted(row, own and tuple(own[at] for at in places[0]))
+        return [Gap(gap), (row, text)] if gap else [(row, text)]
 
     def _converted(self, row: list[float], names: tuple[str, ...]) -> list[float]:
         """In the units of the model.  names: of the values, if they have any. Raises DataError."""

@@ -53,41 +53,34 @@ def begin_input() -> Start:
     return read_start(FIRST_S, FIRST_BYTES)
 
 
-def is_replay(start: Start) -> bool:
-    return start.ended or len(start.content) >= FIRST_BYTES
+def read_stream(
+    address: StreamAddress, stop: threading.Event, pace: Pace, start: Start | None = None
+) -> Chunks:
+    """The bytes of one connection, until they end or `stop` is set. Raises Unreachable.
+
+    start: of standard input, if it was read.
+    """
+    if address.is_input:
+        return _read_input(stop, pace, start)
+    if address.port is not None:
+        return read_port(address.path, address.port, stop)
+    return _read_topic(address, stop) if address.program is None else _read_program(address, stop)
 
 
-def read_input(start: Start, stop: threading.Event) -> Chunks:
-    """All bytes, from those of the start on."""
-    if len(start.content) > PIPE_BYTES and not is_replay(start):
+def _read_input(stop: threading.Event, pace: Pace, start: Start | None) -> Chunks:
+    while start is None and not has_input(WAIT_S):
+        if stop.is_set():
+            return
+        yield None
+    start = start or begin_input()
+    pace.is_replay = start.ended or len(start.content) >= FIRST_BYTES
+    if len(start.content) > PIPE_BYTES and not pace.is_replay:
         # The pipe was full while this program started.
         yield from (start.content[:PIPE_BYTES], Gap(), start.content[PIPE_BYTES:], Gap())
     elif start.content:
         yield start.content
-    while not start.ended and not stop.is_set():
-        content = _read(0)
-        if content == b"":
-            return
+    while not (start.ended or stop.is_set()) and (content := _read(0)) != b"":
         yield content
-
-
-def read_stream(address: StreamAddress, stop: threading.Event, pace: Pace) -> Chunks:
-    """The bytes of any address, until they end or `stop` is set. Raises Unreachable."""
-    if not address.is_input:
-        yield from connect(address, stop)
-        return
-    while not (stop.is_set() or has_input(WAIT_S)):
-        yield None
-    start = Start(b"", True) if stop.is_set() else begin_input()
-    pace.is_replay = is_replay(start)
-    yield from read_input(start, stop)
-
-
-def connect(address: StreamAddress, stop: threading.Event) -> Chunks:
-    """The bytes of one connection to a port, a broker or a program. Raises Unreachable."""
-    if address.port is not None:
-        return read_port(address.path, address.port, stop)
-    return _read_topic(address, stop) if address.program is None else _read_program(address, stop)
 
 
 def _read_topic(address: StreamAddress, stop: threading.Event) -> Chunks:

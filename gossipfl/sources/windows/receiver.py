@@ -12,7 +12,7 @@ from gossipfl.data.cells.words import Names, without_unit
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.units import stream_changes
 from gossipfl.data.recordings.wav import MARKS
-from gossipfl.data.records.samples import SAME_ROWS, kept_places
+from gossipfl.data.records.lines.samples import NO_TEXT, advise_sender, kept_places
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, Unreachable
 from gossipfl.sources.standard_input import Start
@@ -85,22 +85,15 @@ class Receiver:
     def run(self, start: Start | None = None) -> None:
         """Until the input ends, or `stop` is set.  start: of standard input, if it was read."""
         try:
-            if self._address.is_input:
-                while start is None and not ports.has_input(ports.WAIT_S):
-                    if self.stop.is_set():
-                        return
-                    if self._now() - self._bytes_s >= STOPPED_S:
-                        self._say(*NOTHING)
-                start = start or ports.begin_input()
-                self.pace.is_replay = ports.is_replay(start)
-                self.read(ports.read_input(start, self.stop))
-            while not self._address.is_input and not self.stop.is_set():
+            while not self.stop.is_set():
                 try:
-                    self.read(ports.connect(self._address, self.stop))
+                    self.read(ports.read_stream(self._address, self.stop, self.pace, start))
                 except (Unreachable, DataError) as error:
-                    if not self.retries:
+                    if self._address.is_input or not self.retries:
                         raise
                     self._say(f"cannot be read: {error}", "It is tried again every 2 s.")
+                if self._address.is_input:
+                    return
                 self._put(Received(Gap(), self._wall()))
                 self.stop.wait(RETRY_S)
         except (Unreachable, DataError) as error:
@@ -154,10 +147,7 @@ class Receiver:
             has_units = address.pcm.encoding == "float" and len(own) == len(schema.row_columns)
             changes = stream_changes(own, schema.row_columns, self._given) if has_units else []
             return RawDecoder(address.pcm, is_lossy=is_lossy, places=places, changes=changes)
-        lines = LineDecoder(self._schema, self._given, address.names, address.rate_hz)
-        if is_lossy:
-            lines.skip_line()
-        return lines
+        return LineDecoder(self._schema, self._given, address.names, address.rate_hz, is_lossy)
 
     def _take(self, decoder: Decoder, content: bytes) -> None:
         now_s = self._now()
@@ -202,19 +192,16 @@ class Receiver:
         scheme = "serial://PORT" if is_serial else "stdin://"
         scheme = "mqtt://HOST/TOPIC" if self._address.topic else scheme
         scheme = "command://PROGRAM" if self._address.program else scheme
-        if unread in ("", "are no text"):
+        if unread in ("", NO_TEXT):
             baud = "Set the device's rate, such as ?baud=115200. " * is_serial
             text = "sends neither lines of text nor WAV"
             advice = f"{baud}Describe raw samples as in '{scheme}{RAW_EXAMPLE}'."
         else:
             text = f"sends lines that {unread}"
-            advice = f"Name the values as in '{scheme}?names=time,x,y,z,label'; - skips one."
+            naming = f"Name the values as in '{scheme}?names=time,x,y,z,label'; - skips one."
+            advice = advise_sender(unread) or naming
             if is_wide:
                 advice = "Send one row or one whole window in each line."
-            elif unread.startswith("are longer"):
-                advice = "Send less in each."
-            elif unread.startswith(("have arrays", "have an array")):
-                advice = SAME_ROWS
         if not self._is_explained:  # each line would be another wording
             self._say(text, advice)
         self._is_explained = True

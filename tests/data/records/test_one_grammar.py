@@ -16,9 +16,9 @@ from gossipfl.data.readers.text.reader import begin_text, read_text
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.records import keys
 from gossipfl.data.records.lines.pairs import find_pairs, split_pairs
+from gossipfl.data.records.lines.samples import read_values
 from gossipfl.data.records.lines.values import NotUnderstood
 from gossipfl.data.records.rows import PortRows
-from gossipfl.data.records.samples import read_values
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.windows import Windowing

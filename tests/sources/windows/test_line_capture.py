@@ -19,6 +19,7 @@ from gossipfl.sources.windows.address import parse_stream
 from gossipfl.sources.windows.capture import LineCapture
 from gossipfl.sources.windows.choice import stream_of
 from gossipfl.sources.windows.lines import LineDecoder
+from gossipfl.sources.windows.pace import Pace
 from tests.sources.live.bench import Bench
 from tests.sources.windows.signals import SOUND
 
@@ -77,7 +78,7 @@ def test_messages_of_one_topic_are_lines():
 
     address = stream_of(Addresses([parse_source_address("mqtt://127.0.0.1/pump")]), SOUND)
     parsed = evolve(parse_stream(address, PLAIN), topic=SimpleNamespace(pass_on=pass_on))
-    chunks = filter(None, ports.connect(parsed, threading.Event()))
+    chunks = filter(None, ports.read_stream(parsed, threading.Event(), Pace()))
     assert next(chunks) == b'{ "X":1 }\n'
     with pytest.raises(Unreachable, match="closed"):
         next(chunks)
@@ -112,7 +113,7 @@ def test_arrays_are_the_same_rows_in_a_file_and_for_a_model(samples):
 
 @pytest.mark.parametrize(("count", "has_hint"), [(12, False), (200, True)])
 def test_a_long_bare_array_gets_a_hint(monkeypatch, capsys, count, has_hint):
-    monkeypatch.setattr(ports, "connect", lambda *_: [f"{[*range(count)]}\n".encode()])
+    monkeypatch.setattr(ports, "read_stream", lambda *_: [f"{[*range(count)]}\n".encode()])
     record_lines(Addresses([parse_source_address("mqtt://127.0.0.1/pump?rate=100")]), None, None)
     assert ('"x":[' in capsys.readouterr().err) == has_hint
 

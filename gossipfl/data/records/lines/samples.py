@@ -1,4 +1,4 @@
-"""Splits a line or a JSON message of a fast signal into rows of named samples."""
+"""Splits the bytes of a fast signal into lines, and each line or JSON message into rows."""
 
 import json
 import re
@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import distinct_names, name_key, without_unit
 from gossipfl.data.records.documents.leaves import joined
+from gossipfl.data.records.lines.framing import is_overlong
 from gossipfl.data.records.lines.logs import strip_prefixes
 from gossipfl.data.records.lines.pairs import find_pairs, headed
 from gossipfl.data.records.lines.values import NotUnderstood
@@ -20,7 +21,9 @@ from gossipfl.errors import DataError
 # Names of values that rise evenly from line to line, and so show that lines are lost.
 COUNTERS: Final = ("t", "time", "timestamp", "ms", "us", "millis", "micros", "n", "count", "seq")
 MESSAGE_BYTES_MAX: Final = 2**20
-SAME_ROWS: Final = "Send the same number of samples for each channel."
+# Stands for the lost beginning of a line.
+CUT: Final = b"\xff"
+NO_TEXT: Final = "are no text"
 # An array up to this length is one row, such as a quaternion. The second applies beside a rate.
 VECTOR_MAX = 12
 RATED_VECTOR_MAX = 4
@@ -48,6 +51,58 @@ class Values(NamedTuple):
     rate_hz: float = 0.0
     beside: tuple[str, ...] = ()
     short: tuple[str, ...] = ()
+
+
+class SampleLines:
+    """The lines of one connection.  rest: the line that has no end yet.
+
+    fault: why that line is damaged, if it begins with CUT.
+    """
+
+    def __init__(self, bytes_max: int = MESSAGE_BYTES_MAX, *, is_lossy: bool = False) -> None:
+        """bytes_max: of a line that is no JSON.
+
+        is_lossy: the first bytes can be the end of a line, whose first number then lacks digits.
+        """
+        self.rest = CUT if is_lossy else b""
+        self._bytes_max = bytes_max
+        self.fault = "" if is_lossy else NO_TEXT
+
+    def feed(self, content: bytes) -> Iterator[tuple[str, Values | None]]:
+        """The text and the values of each line that these bytes complete.
+
+        A damaged line has None, and a text that continues "lines that". That is "" for the first
+        line of a lossy connection.
+        """
+        *lines, self.rest = (self.rest + content).replace(b"\r", b"\n").split(b"\n")
+        for line in filter(None, lines):
+            text = line.decode(errors="replace")
+            if "\ufffd" in text or "\0" in text or len(line) > self._limit(line):
+                yield self._why_damaged(line), None
+                self.fault = NO_TEXT
+                continue
+            try:
+                yield text, read_values(text)
+            except DataError as error:
+                yield str(error), None
+        if len(self.rest) > self._limit(self.rest):
+            self.fault = self._why_damaged(self.rest) or NO_TEXT
+            self.rest = CUT
+
+    def _limit(self, line: bytes) -> int:
+        return max(self._bytes_max, MESSAGE_BYTES_MAX * line.startswith((b"{", b"[")))
+
+    def _why_damaged(self, line: bytes) -> str:
+        if len(line) > self._limit(line) and is_overlong(line.removeprefix(CUT)):
+            return f"are longer than {self._limit(line) // 1024} kB"
+        return self.fault if line.startswith(CUT) else NO_TEXT
+
+
+def advise_sender(fault: str) -> str:
+    """The remedy for a damaged line of `SampleLines`, or ""."""
+    if fault.startswith(("have arrays", "have an array")):
+        return "Send the same number of samples for each channel."
+    return "Send less in each." if fault.startswith("are longer") else ""
 
 
 def is_counter(name: str) -> bool:
