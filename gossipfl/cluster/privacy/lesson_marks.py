@@ -8,8 +8,8 @@ from attrs import frozen
 
 from gossipfl.cluster.privacy.used_rows import UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
+from gossipfl.data.row_keys import Keys, mixed
 
 # These precede the name of a store. Files of release 0.10 have only the first array. The second one
 # stays separate, because its absence shows that the marks have to be completed from the lessons.

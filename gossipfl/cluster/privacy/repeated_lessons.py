@@ -43,9 +43,8 @@ from gossipfl.cluster.privacy.twin_lessons import find_worst
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, moments_of_rows
-from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.quality.repetitions import find_repeated_runs
 from gossipfl.data.results.marks import Mark
+from gossipfl.data.row_keys import Keys, find_repeated_runs, first_equal, mixed
 from gossipfl.data.sampling.days import days_of_times
 
 # A program teaches its stored rows within this time after a start.
@@ -103,7 +102,7 @@ class LessonHistory:
         places = np.arange(len(marks))
         calls = marks.number_calls()
         found = [
-            _first_equal(mixed(marks["time"]) ^ marks["readings"], marks.is_timed),
+            _first_equal(only(mixed(marks["time"]) ^ marks["readings"], marks.is_timed)),
             find_first(*twin_lessons.by_any_zone(marks, marks)),
             find_first(*twin_lessons.by_former_zone(marks, marks)),
             places,
@@ -264,7 +263,6 @@ def _are_of_other_days(own: Marks, other: Marks, places: IndexArray) -> Mask:
     return np.asarray((places < len(other)) & (days != days_of_times(own.times)))
 
 
-def _first_equal(keys: Keys, among: Mask | None = None) -> IndexArray:
-    """i64[n]: the first place with each key, but no later one than its own."""
-    keys = keys if among is None else only(keys, among)
-    return np.asarray(np.minimum(find_first([keys], [keys]), np.arange(len(keys))))
+def _first_equal(keys: Keys) -> IndexArray:
+    """A key of 0 matches no other."""
+    return np.where(keys > 0, first_equal(keys), np.arange(len(keys)))

@@ -34,7 +34,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 from gossipfl.data.schema import Schema
 
 # A device that adds its noise alone makes no step on fewer rows, unless it has no others.

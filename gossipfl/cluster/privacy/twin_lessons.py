@@ -12,7 +12,7 @@ import numpy as np
 
 from gossipfl.cluster.privacy.lesson_marks import Marks, find_first, only
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 
 
 class Search(NamedTuple):

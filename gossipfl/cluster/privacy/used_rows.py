@@ -9,10 +9,8 @@ import numpy as np
 from attrs import define
 
 from gossipfl.cluster.privacy.ledger import Book
-from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.sampling.origin import unique_keys
+from gossipfl.data.row_keys import Keys, hash_cells, unique_keys
 from gossipfl.errors import StateError
 
 if TYPE_CHECKING:
@@ -30,16 +28,6 @@ def keys_of(rows: Dataset) -> Keys:
     """
     targets = rows.targets.reshape(len(rows), -1)
     return unique_keys(hash_cells(np.concatenate([rows.features, targets], 1, dtype=np.float32)))
-
-
-def hash_cells(cells: Float32Array) -> Keys:
-    """u64[n] for f32[n, columns]."""
-    places = mixed(np.arange(1, cells.shape[1] + 1, dtype=np.uint64))
-    keys = np.zeros(len(cells), np.uint64)
-    for place, column in zip(places, cells.T, strict=True):
-        bits = (column + np.float32(0)).view(np.uint32)  # -0.0 becomes 0.0
-        keys += mixed(bits.astype(np.uint64) ^ place)
-    return mixed(keys)
 
 
 class UsedRows:

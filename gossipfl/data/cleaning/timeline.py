@@ -1,6 +1,5 @@
 """Sorts rows by time, removes duplicates, and finds pauses."""
 
-import hashlib
 from collections.abc import Callable
 from datetime import tzinfo
 from typing import Final
@@ -29,7 +28,7 @@ from gossipfl.data.cleaning.periods import (
     stamps_end,
     starts_first,
 )
-from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.row_keys import first_equal, row_keys
 from gossipfl.data.table import Column, Table, count_rows
 
 # If more rows than this share have the time of another row but other cells, the clock is too coarse
@@ -383,36 +382,11 @@ def _repeats(
         shared[shared] = ~change_nights(clock.values[rows[shared]])
     places = np.flatnonzero(shared)
     keys = row_keys(table.take(rows[places]), passed[places])
-    _, firsts, groups = np.unique(keys, return_index=True, return_inverse=True)
-    different = 2 * len(firsts) - len(places)
+    found = places[first_equal(keys)]
+    different = 2 * np.count_nonzero(found == places) - len(places)
     if not in_order and different > COARSE * len(passed):
         return none, none
-    found = places[firsts[groups]]
     return places[found != places], found[found != places]
-
-
-def row_keys(table: Table, times: Times) -> Keys:
-    """u64[n], equal for rows with equal times and cells, in any file.
-
-    Nodes store these keys. If the function changed, nodes would choose their validation rows
-    again.
-    """
-    keys = mixed((times + 0.0).view(np.uint64))  # -0.0 becomes 0.0
-    for column in table.columns:
-        if column.kind == "words":
-            cells = np.array([*map(_text_key, column.words), 0], np.uint64)[column.values]
-        else:
-            numbers = column.numbers().astype(np.float32) + np.float32(0)
-            if not np.isfinite(numbers).all():
-                numbers = np.nan_to_num(numbers, nan=np.inf)
-            cells = numbers.view(np.uint32).astype(np.uint64)
-        # A sum does not depend on the order of the columns.
-        keys = keys + mixed(cells ^ np.uint64(_text_key(column.name)))
-    return mixed(keys)
-
-
-def _text_key(text: str) -> int:
-    return int.from_bytes(hashlib.blake2b(text.encode(), digest_size=8).digest(), "little")
 
 
 def find_starts(passed: Times) -> NDArray[np.int64]:

@@ -10,8 +10,8 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.dataset import Dataset, pieces
-from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.dataset import Dataset
+from gossipfl.data.row_keys import lesson_keys
 
 # Fewer different rows can be the hours of a day, each with two values.
 DISTINCT_MIN: Final = 50
@@ -29,17 +29,9 @@ COMMON: Final = 0.1
 ROUNDING: Final = 2.0**-23
 
 
-def keys_of(readings: Float32Array, targets: Float64Array) -> Keys:
-    """u64[n]: equal for rows with the same readings and targets."""
-    cells = np.concatenate([readings, targets], 1, dtype=np.float32).view(np.uint32)
-    columns = np.arange(cells.shape[1], dtype=np.uint64) << np.uint64(32)
-    keys: Keys = mixed(cells + columns).sum(1, dtype=np.uint64)
-    return keys
-
-
 def find_copies(readings: Float32Array, targets: Float64Array) -> Mask:
     """bool[n]: the fine rows that equal an earlier one.  targets: values or codes, f64[n, k]."""
-    keys = np.concatenate([keys_of(readings[x], targets[x]) for x in pieces(*readings.shape)])
+    keys = lesson_keys(readings, targets)
     _, firsts, kinds, counts = np.unique(
         keys, return_index=True, return_inverse=True, return_counts=True
     )

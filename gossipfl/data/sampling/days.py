@@ -12,8 +12,8 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset, files_of, mixed_rows, moments_of_rows
+from gossipfl.data.row_keys import example_keys
 from gossipfl.data.sampling.origin import DATED_FROM_S
-from gossipfl.data.sampling.rewrites import example_keys
 
 # Only the mean of a day is used, and its noise is far larger than the error of this sample.
 DAY_ROWS_MAX: Final = 128

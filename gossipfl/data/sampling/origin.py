@@ -8,13 +8,12 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float64Array, Mask, begins_run
+from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.wallclock import Times
 from gossipfl.data.cells.zones import local_offsets
-from gossipfl.data.cleaning.timeline import row_keys
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys, mixed
 from gossipfl.data.preprocessing.examples import Examples
+from gossipfl.data.row_keys import Keys, row_keys, unique_keys
 from gossipfl.data.windows import Windowing
 
 Places = NDArray[np.int64]
@@ -181,20 +180,3 @@ def arrival_of(
         utc=timeline.utc,
     )
     return Arrival(examples.dataset, origin)
-
-
-def unique_keys(keys: Keys) -> Keys:
-    """Unique keys for equal rows, which occur if a clock is coarse.
-
-    They depend on the number of equal rows before.
-    """
-    order = np.argsort(keys, kind="stable")
-    ordered = keys[order]
-    begins = begins_run(ordered)
-    if begins.all():
-        return keys
-    places = np.arange(len(keys))
-    earlier = places - np.maximum.accumulate(np.where(begins, places, 0))
-    found = keys.copy()
-    found[order] = np.where(begins, ordered, mixed(ordered + earlier.astype(np.uint64)))
-    return found

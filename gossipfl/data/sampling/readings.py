@@ -21,9 +21,9 @@ from gossipfl.data.dataset import (
     joined_rows,
     moments_of_rows,
 )
-from gossipfl.data.known_rows import KnownRows
 from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
 from gossipfl.data.sampling.days import DaySamples
+from gossipfl.data.sampling.known_rows import KnownRows
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.quota import ClassQuota
 from gossipfl.data.sampling.reservoir import Reservoir

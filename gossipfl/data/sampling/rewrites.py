@@ -8,8 +8,8 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
-from gossipfl.data.known_rows import Keys, mixed
-from gossipfl.data.sampling.origin import Rewrite, unique_keys
+from gossipfl.data.row_keys import Keys, content_keys, example_keys, unique_keys
+from gossipfl.data.sampling.origin import Rewrite
 
 # A file without dates is the same one if this many first rows have the same inputs or targets.
 # So it is if both versions share this many rows, and half of the shorter one, in the same order.
@@ -75,8 +75,8 @@ def _undated_changes(
 ) -> Changes | None:
     """Unless the file has only gained examples, all are replaced, so that they keep its order."""
     order = np.argsort(moments_of_rows(former), kind="stable")
-    former_keys = _content_keys(former)[order]
-    present_keys = _content_keys(present)
+    former_keys = content_keys(former)[order]
+    present_keys = content_keys(present)
     is_same_file = (
         rewrite == "edited"
         or _begins_alike(former.take(order[:COMPARED_ROWS]), present)
@@ -114,16 +114,3 @@ def _shares_rows(former: Keys, present: Keys) -> bool:
 
 def _targets(rows: Dataset) -> Float32Array:
     return rows.targets.reshape(len(rows), -1).astype(np.float32)
-
-
-def example_keys(rows: Dataset) -> Keys:
-    """u64[n]: equal for examples with the same moment, inputs and targets."""
-    return mixed(_content_keys(rows) ^ moments_of_rows(rows).copy().view(np.uint64))
-
-
-def _content_keys(rows: Dataset) -> Keys:
-    """u64[n]: equal for examples with the same inputs and targets."""
-    keys = np.ones(len(rows), np.uint64)
-    for column in (*rows.features.T, *_targets(rows).T):
-        keys = mixed(keys) ^ column.copy().view(np.uint32).astype(np.uint64)
-    return mixed(keys)

@@ -14,8 +14,9 @@ import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.dataset import STRETCH, draw_validation
-from gossipfl.data.known_rows import ROWS_MAX, Keys, KnownRows, mixed
+from gossipfl.data.row_keys import Keys, mixed
 from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
+from gossipfl.data.sampling.known_rows import ROWS_MAX, KnownRows
 from gossipfl.data.sampling.origin import Arrival, Origin, Places
 from gossipfl.data.windows import Windowing
 

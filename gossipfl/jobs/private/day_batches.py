@@ -19,10 +19,9 @@ from gossipfl.cluster.privacy.spending import reader_of
 from gossipfl.cluster.privacy.units import Units
 from gossipfl.common.arrays import Mask
 from gossipfl.data.dataset import Dataset, file_number, mixed_rows
-from gossipfl.data.known_rows import Keys
 from gossipfl.data.preprocessing.blanks import with_far_blank, without_blanks
+from gossipfl.data.row_keys import Keys, example_keys
 from gossipfl.data.sampling.days import days_of_rows
-from gossipfl.data.sampling.rewrites import example_keys
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext

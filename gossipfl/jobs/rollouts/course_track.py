@@ -12,7 +12,7 @@ from gossipfl.cluster.privacy.ledger import OF_BACKUP
 from gossipfl.cluster.privacy.spending import RowBudget, Traces, reader_of
 from gossipfl.cluster.releases.courses import CourseBounds, came_with_definition
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 from gossipfl.errors import DataError, StateError, Untrusted
 from gossipfl.gossip.links.mesh import Mesh
 from gossipfl.gossip.mixing.model import NodeModel

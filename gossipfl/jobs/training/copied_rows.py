@@ -11,10 +11,9 @@ from gossipfl.data.dataset import (
     is_time,
     joined_rows,
     moments_of_rows,
-    pieces,
 )
-from gossipfl.data.known_rows import Keys
-from gossipfl.data.quality.copies import find_copied_rows, keys_of
+from gossipfl.data.quality.copies import find_copied_rows
+from gossipfl.data.row_keys import lesson_keys
 from gossipfl.sources.training_rows import TrainingRows
 
 
@@ -53,7 +52,11 @@ class CopiedRows:
         parts = [(rows, places) for rows, places in parts if places.size]
         if not parts:
             return np.zeros(0)
-        keys = np.sort(np.concatenate([_keys_of(rows, places) for rows, places in parts]))
+        own_keys = [
+            lesson_keys(rows.features, rows.targets.reshape(len(rows), -1))[places]
+            for rows, places in parts
+        ]
+        keys = np.sort(np.concatenate(own_keys))
         if (keys[1:] != keys[:-1]).all():  # this spares a copy of all rows
             return np.zeros(0)
         joined = reduce(joined_rows, (rows.take(places) for rows, places in parts))
@@ -67,9 +70,3 @@ def _find_candidates(rows: Dataset) -> IndexArray:
         return np.zeros(0, np.int64)
     moments = moments_of_rows(rows)
     return np.flatnonzero(~is_time(moments) | are_lessons(rows))
-
-
-def _keys_of(rows: Dataset, places: IndexArray) -> Keys:
-    targets = rows.targets.reshape(len(rows), -1)
-    parts = (places[piece] for piece in pieces(len(places), rows.features.shape[1]))
-    return np.concatenate([keys_of(rows.features[x], targets[x].astype(float)) for x in parts])

@@ -15,8 +15,8 @@ from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask,
 from gossipfl.common.backlog import Backlog
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
-from gossipfl.data.known_rows import Keys
 from gossipfl.data.preprocessing.blanks import blanked, with_far_blank, without_blanks
+from gossipfl.data.row_keys import Keys
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.sampling.readings import NEWEST, Readings
 from gossipfl.data.transforms.basis import Basis
@@ -451,7 +451,7 @@ class TrainingData(Inputs):
         return found
 
     def _copy_with_keys(self) -> tuple[Dataset | None, Keys]:
-        from gossipfl.cluster.privacy.repeated_rows import are_repetitions  # only courses need it
+        from gossipfl.cluster.privacy.batches.present import are_repetitions  # only courses need it
 
         usable = {}
         for name, readings in self._readings.items():

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import is_time
-from gossipfl.data.known_rows import mixed
+from gossipfl.data.row_keys import mixed
 
 ROWS_MAX: Final = 1000
 # Models with many outputs keep fewer rows.

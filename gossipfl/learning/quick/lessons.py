@@ -7,9 +7,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
-from gossipfl.data.known_rows import Keys
-from gossipfl.data.quality.copies import keys_of
-from gossipfl.data.quality.repetitions import begin_known_runs, find_repeated_runs
+from gossipfl.data.row_keys import Keys, begin_known_runs, find_repeated_runs, lesson_keys
 
 # A row is taught again if it is among this many that follow each other as they did before, each
 # within these seconds.
@@ -27,7 +25,7 @@ class Lessons:
     """In the order of time.
 
     moments: f64[n], see `Dataset.stamps`.  readings: f32[n, width].
-    targets: f64[n, outputs], values or a 1 for the class.  keys: u64[n], see `keys_of`.
+    targets: f64[n, outputs], values or a 1 for the class.  keys: u64[n], see `lesson_keys`.
     """
 
     moments: Float64Array
@@ -38,7 +36,7 @@ class Lessons:
     @classmethod
     def of(cls, moments: Float64Array, readings: Float32Array, targets: Float64Array) -> Self:
         """Rows in any order."""
-        lessons = cls(moments, readings, targets, keys_of(readings, targets))
+        lessons = cls(moments, readings, targets, lesson_keys(readings, targets))
         return lessons if len(moments) == 1 else lessons.take(moments.argsort(kind="stable"))
 
     def __len__(self) -> int:

@@ -7,7 +7,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.row_keys import Keys, mixed
 from gossipfl.learning.quick.lessons import Lessons
 
 SAMPLE_ROWS: Final = 256

@@ -9,7 +9,7 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.data.dataset import Dataset, moments_of_rows, pieces
-from gossipfl.data.known_rows import Keys, mixed
+from gossipfl.data.row_keys import Keys, chain_columns
 
 # A log is the same if it still has this share of some rows, judged by some of their inputs.
 ROWS: Final = 32
@@ -64,10 +64,7 @@ class Fingerprint:
 
 
 def _hashes(features: Float32Array, places: Sequence[int]) -> Keys:
-    hashes = np.ones(len(features), np.uint64)
-    for place in places:
-        hashes = mixed(hashes) ^ features[:, place].copy().view(np.uint32).astype(np.uint64)
-    return hashes
+    return chain_columns((features[:, place] for place in places), len(features))
 
 
 def _labels(parts: Sequence[Dataset]) -> int:

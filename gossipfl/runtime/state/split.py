@@ -11,7 +11,7 @@ import numpy as np
 from gossipfl.common.files import keep_namesake, read_start, write_private
 from gossipfl.common.inventory import note_written
 from gossipfl.common.systems import system
-from gossipfl.data.known_rows import ROWS_MAX, KnownRows
+from gossipfl.data.sampling.known_rows import ROWS_MAX, KnownRows
 from gossipfl.errors import StateError
 
 ROW_BYTES: Final = 8

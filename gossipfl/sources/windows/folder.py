@@ -1,6 +1,5 @@
 """The source of a node that reads a folder of recordings."""
 
-import hashlib
 import math
 import time
 from collections import Counter
@@ -21,6 +20,7 @@ from gossipfl.data.recordings.levels import Levels
 from gossipfl.data.recordings.recording import Recording
 from gossipfl.data.recordings.selection import name_in
 from gossipfl.data.recordings.windows import WindowCutter
+from gossipfl.data.row_keys import text_key
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
@@ -123,7 +123,7 @@ class RecordingFolder(WindowSource):
         self.notes = self._listing.notes
         due = {name: x for name, x in self._recordings.items() if x.taken != x.seen}
         # Training prefers the newest rows, so one class must not come last.
-        labelled = sorted((name for name, x in due.items() if x.label and x.is_still), key=_mixed)
+        labelled = sorted((name for name, x in due.items() if x.label and x.is_still), key=text_key)
         others = [name for name, x in due.items() if not x.label]
         others.sort(key=lambda name: (due[name].seen.changed_ns, name))
         if not self._has_scanned:
@@ -220,7 +220,7 @@ class RecordingFolder(WindowSource):
         count = 0
         step = rows_at_once(self.schema, recording.rate_hz, recording.channels)
         for block in _rows_from(recording, file.rows):
-            file.whole = file.whole or _mixed(file.label, block[:KEY_ROWS].tobytes())
+            file.whole = file.whole or text_key(file.label, block[:KEY_ROWS].tobytes())
             levels.add(block)
             for first in range(0, len(block), step):
                 raw = cutter.push(part := block[first : first + step])
@@ -290,8 +290,3 @@ def _rows_from(recording: Recording, first: int) -> Iterator[Float32Array]:
         if first < len(block):
             yield block[first:]
         first = max(0, first - len(block))
-
-
-def _mixed(name: str, content: bytes = b"") -> int:
-    digest = hashlib.blake2b(name.encode(errors="replace") + content, digest_size=8).digest()
-    return int.from_bytes(digest, "little")

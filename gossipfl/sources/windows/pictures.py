@@ -1,6 +1,5 @@
 """The source of a node that reads a folder of pictures."""
 
-import hashlib
 import time
 from collections import Counter, deque
 from pathlib import Path
@@ -16,6 +15,7 @@ from gossipfl.data.pictures.inputs import inputs_of, read_picture
 from gossipfl.data.pictures.near_equal import near_equal
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recordings.selection import name_in
+from gossipfl.data.row_keys import text_key
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError
@@ -125,7 +125,9 @@ class PictureFolder(WindowSource):
             and (before.get(path) == found or is_still(found[0].changed_ns, now_s))
         ]
         # Training prefers the newest rows, so one class must not come last.
-        labelled = sorted((x for x in due if seen[x][1]), key=lambda x: _key(name_in(self.path, x)))
+        labelled = sorted(
+            (x for x in due if seen[x][1]), key=lambda x: text_key(name_in(self.path, x))
+        )
         others = sorted((x for x in due if not seen[x][1]), key=lambda x: seen[x][0].changed_ns)
         return [*labelled, *others]
 
@@ -139,7 +141,7 @@ class PictureFolder(WindowSource):
                 self._damaged = self._damaged | {path}
                 self._waiting[name] = error
             return None
-        return _Picture(name, label, inputs, _key(label, inputs.tobytes()))
+        return _Picture(name, label, inputs, text_key(label, inputs.tobytes()))
 
     def _predict(self, picture: _Picture, stamp: Stamp, *, is_old: bool) -> None:
         # A file that is moved here keeps its time, which may be before that of predicted ones.
@@ -169,8 +171,3 @@ class PictureFolder(WindowSource):
             groups.setdefault(first, []).append(own)
             self._compared.append(own)
         return [*groups.values()]
-
-
-def _key(text: str, content: bytes = b"") -> int:
-    digest = hashlib.blake2b(text.encode(errors="replace") + content, digest_size=8).digest()
-    return int.from_bytes(digest, "little")

@@ -7,8 +7,8 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.data.known_rows import mixed
 from gossipfl.data.readers.shared_parses import present_parses
+from gossipfl.data.row_keys import mixed
 from gossipfl.data.schema import Schema
 from gossipfl.errors import TooFewRows
 from gossipfl.tasks.forecasting.components import DAYS

@@ -4,8 +4,7 @@ import numpy as np
 import pytest
 
 from gossipfl.cluster.privacy.batches.new_rows import NewRows
-from gossipfl.cluster.privacy.batches.present import Present
-from gossipfl.cluster.privacy.repeated_rows import are_repetitions
+from gossipfl.cluster.privacy.batches.present import Present, are_repetitions
 from gossipfl.data.dataset import FIRST_NUMBER, Dataset
 from tests.cluster.privacy.test_spending import TERMS, Device
 

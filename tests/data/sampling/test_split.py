@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossipfl.data.known_rows import KnownRows
+from gossipfl.data.sampling.known_rows import KnownRows
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.store.examples import GrowingFile

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.data.known_rows import KnownRows
+from gossipfl.data.sampling.known_rows import KnownRows
 from gossipfl.runtime.state import split
 from gossipfl.runtime.state.split import LENGTH_MAX, ROW_BYTES, SplitFile
 

@@ -81,15 +81,13 @@ def test_long_names_take_no_room(store):
     assert store.path.stat().st_size < 500 * 1000
 
 
-def test_it_remembers_arrival_corrections_withdrawals_and_equal_readings(store):
+def test_it_remembers_arrivals_and_withdrawals(store):
     first = lesson(1, flow=2.0, wind=3.0)
     store.append([first, lesson(2), lesson(3, **{"wind": 3.0, "flow": 2.0, MOMENT: 9.0})])
     store.append([first._replace(values=(6.0,)), lesson(2), first.withdrawal])
     with closing(sqlite3.connect(store.path)) as db:
-        query = "SELECT arrival, number, corrections, body IS NULL, digest FROM results ORDER BY 1"
-        rows = db.execute(query).fetchall()
-    assert [row[:4] for row in rows] == [(1, 6, 2, True), (2, 5, 0, False), (3, 3, 0, False)]
-    assert rows[0][4] == rows[2][4] != rows[1][4]
+        query = "SELECT arrival, number, body IS NULL FROM results ORDER BY 1"
+        assert db.execute(query).fetchall() == [(1, 6, True), (2, 5, False), (3, 3, False)]
     assert store.count() == 2
 
 

@@ -20,7 +20,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import file_number
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 
 # The size of a batch. Noise would hide fewer days.
 DAYS_MIN: Final = 30

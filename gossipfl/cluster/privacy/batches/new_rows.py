@@ -33,7 +33,7 @@ from gossipfl.cluster.privacy.measured_rows import are_measured
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 from gossipfl.data.schema import Schema
 
 # A row with less of its task's budget would make the whole batch noisy.

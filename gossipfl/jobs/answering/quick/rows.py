@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.dataset import Dataset, moments_of_rows
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 from gossipfl.data.schema import Schema
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.quick.lessons import Lessons, find_repeated, find_shuffled

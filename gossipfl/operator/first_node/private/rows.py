@@ -8,7 +8,7 @@ import numpy as np
 from attrs import evolve, frozen
 from numpy.typing import NDArray
 
-from gossipfl.cluster.privacy.repeated_rows import find_repetitions
+from gossipfl.cluster.privacy.batches.present import find_repetitions
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import FLAGS, find_name, name_key

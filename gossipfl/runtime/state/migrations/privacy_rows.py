@@ -22,7 +22,7 @@ from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.known_rows import Keys
+from gossipfl.data.row_keys import Keys
 
 # The lessons of a machine, and its training rows.
 Machine = tuple[LessonHistory, Dataset | None]

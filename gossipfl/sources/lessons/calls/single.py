@@ -10,7 +10,6 @@ import numpy as np
 
 from gossipfl.data.cells.numbers import OFFSET_MIN
 from gossipfl.data.cells.words import Names
-from gossipfl.data.cleaning.timeline import row_keys
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import Conversion, find_slots
@@ -27,6 +26,7 @@ from gossipfl.data.preprocessing.named_rows import (
 )
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Cell, Result
+from gossipfl.data.row_keys import row_keys
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table

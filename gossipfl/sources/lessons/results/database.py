@@ -7,6 +7,7 @@ dropped   What the store has dropped at its limit, for each class.
 imported  The files of earlier releases that the tables contain.
 
 The check for damage compares the text of each table's definition, so that text must not change.
+So `results` keeps the columns corrections and digest, which nothing reads.
 """
 
 import sqlite3

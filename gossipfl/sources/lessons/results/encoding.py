@@ -1,6 +1,5 @@
 """Turns a result into a row of the store, and back. Rows refer to their names by number."""
 
-import hashlib
 import sqlite3
 import struct
 import zlib
@@ -10,7 +9,6 @@ from typing import Any, Final
 
 import msgpack
 
-from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.sources.lessons.results.names import add_name
 
@@ -41,14 +39,6 @@ def decode_label(content: bytes) -> Cell:
     except ValueError, TypeError:
         return None
     return cell if isinstance(cell, float | str) else None
-
-
-def digest_of(readings: Sequence[Row]) -> bytes | None:
-    """8 bytes that are equal for equal readings, whatever their time and the order of names."""
-    if not readings:
-        return None
-    rows = [sorted(pair for pair in row.items() if pair[0] != MOMENT) for row in readings]
-    return hashlib.blake2b(pack(rows), digest_size=8).digest()
 
 
 class _Names(dict[int | str, str]):

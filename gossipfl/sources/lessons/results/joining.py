@@ -17,7 +17,6 @@ from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.cursors.files import Stamp, data_files, rotated_logs
 from gossipfl.data.format import FileFormat
-from gossipfl.data.known_rows import mixed
 from gossipfl.data.preprocessing.blanks import are_blank
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS, Examples
 from gossipfl.data.readers.faults import file_errors
@@ -31,6 +30,7 @@ from gossipfl.data.results.matching import (
     step_of,
     with_results,
 )
+from gossipfl.data.row_keys import mixed
 from gossipfl.data.sampling.origin import Arrival, arrival_of
 from gossipfl.data.sources import load
 from gossipfl.data.store.ends import Ends

@@ -203,7 +203,7 @@ class _Rows:
         misplaced = []
         indexed_numbers = {*self._indexed.values()}
         for key, number, values in self._read(self._results):
-            _, arrival, corrections, _, label, _, digest, *_, body, checksum = values
+            _, arrival, _, _, label, *_, body, checksum = values
             summary = codec.summarise((*key, body, checksum))
             is_withdrawal = label is None and body is None
             if summary is None and not is_withdrawal:
@@ -216,9 +216,7 @@ class _Rows:
             if is_withdrawal and not is_listed and number in indexed_numbers:
                 continue  # its key has no checksum, and the index has another one
             given_s, label, readings = summary or (0.0, None, 0)
-            history = _as_count(arrival), _as_count(corrections)
-            digest = digest if isinstance(digest, bytes) else None
-            row = *history, given_s, label, readings, digest, *key, body, checksum
+            row = _as_count(arrival), 0, given_s, label, readings, None, *key, body, checksum
             if not _insert(db, number, row):
                 misplaced.append(row)
             kept += not is_withdrawal

@@ -15,7 +15,6 @@ from gossipfl.sources.lessons.results.encoding import (
     Codec,
     decode_label,
     decode_text,
-    digest_of,
     encode_text,
     pack,
 )
@@ -43,24 +42,18 @@ def read_tally(db: sqlite3.Connection) -> Tally:
 def put_result(db: sqlite3.Connection, codec: Codec, result: Result, tally: Tally) -> Tally:
     """It replaces the one with its key. A result without values withdraws that."""
     key = encode_key(result.key)
-    query = f"SELECT arrival, corrections, readings, digest, {COLUMNS} FROM results WHERE {HAS_KEY}"
+    query = f"SELECT arrival, readings, body IS NULL FROM results WHERE {HAS_KEY}"
     found = db.execute(query, key).fetchone()
-    number = tally.changes + 1
-    arrival = number
-    corrections = 0
-    digest = digest_of(result.readings)
+    arrival = number = tally.changes + 1
     if found is not None:
-        arrival, corrections, readings, former_digest, *row = found
-        former = codec.decode(row)
-        corrections += result.values != (former.values if former else ())
-        digest = digest or former_digest
-        tally = _with_row(tally, -1, readings, is_withdrawn=row[3] is None)
+        arrival, readings, is_withdrawn = found
+        tally = _with_row(tally, -1, readings, is_withdrawn=is_withdrawn)
     readings = sum(map(len, result.readings))
     label = pack(result.values[0]) if result.values else None
     content = codec.encode(result, db) if result.values else (*key, None, None)
     db.execute(
-        "REPLACE INTO results VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-        (number, arrival, corrections, result.given_s, label, readings, digest, *content),
+        "REPLACE INTO results VALUES(?, ?, 0, ?, ?, ?, NULL, ?, ?, ?, ?, ?)",
+        (number, arrival, result.given_s, label, readings, *content),
     )
     tally = _with_row(tally, 1, readings, is_withdrawn=not result.values)
     return tally._replace(changes=number, given_s=max(tally.given_s, result.given_s))

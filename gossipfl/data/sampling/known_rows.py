@@ -7,8 +7,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-
-Keys = NDArray[np.uint64]
+from gossipfl.data.row_keys import Keys
 
 # Largest number of rows remembered, with 8 bytes each. Beyond it, the oldest are forgotten.
 ROWS_MAX: Final = 2**22
@@ -16,23 +15,6 @@ ROWS_MAX: Final = 2**22
 HELD_BACK: Final = np.uint64(1)
 COUNTED: Final = np.uint64(2)
 _KEY: Final = ~np.uint64(3)
-_FIRST_FACTOR: Final = 0xBF58476D1CE4E5B9
-_SECOND_FACTOR: Final = 0x94D049BB133111EB
-
-
-def mixed(numbers: Keys) -> Keys:
-    """Distinct pseudo-random numbers u64[n] for distinct inputs: the last step of SplitMix64."""
-    if numbers.shape == (1,):  # each operation of NumPy would take longer than all of these
-        return np.array([_mixed_number(numbers.item())], np.uint64)
-    numbers = (numbers ^ (numbers >> np.uint64(30))) * np.uint64(_FIRST_FACTOR)
-    numbers = (numbers ^ (numbers >> np.uint64(27))) * np.uint64(_SECOND_FACTOR)
-    return numbers ^ (numbers >> np.uint64(31))
-
-
-def _mixed_number(number: int) -> int:
-    number = (number ^ (number >> 30)) * _FIRST_FACTOR % 2**64
-    number = (number ^ (number >> 27)) * _SECOND_FACTOR % 2**64
-    return number ^ (number >> 31)
 
 
 @frozen(eq=False)
