@@ -60,7 +60,7 @@ from gossipfl.runtime.state.home import Home, is_locked
 from gossipfl.runtime.state.linked_files import with_linked_files
 from gossipfl.runtime.status_socket import answer_with
 from gossipfl.sources.lessons.calls.places import with_calls
-from gossipfl.sources.program.merging import MergeWatch
+from gossipfl.sources.program.inbox import MergeWatch
 from gossipfl.tasks.teaching.labels import Label
 
 if TYPE_CHECKING:

@@ -33,8 +33,7 @@ from gossipfl.errors import PeerError, first_error
 from gossipfl.protocol.compression.plugin import CODECS, ENTRY_MAX, open_codec
 from gossipfl.protocol.coordinator.plugin import open_rule
 from gossipfl.protocol.gossip.selection import Peer, Selector
-from gossipfl.sources.front_ends.front_end import Window
-from gossipfl.sources.front_ends.registry import FRONT_ENDS
+from gossipfl.sources.front_ends.front_end import FRONT_ENDS, Window
 from gossipfl.sources.live.driver import Driver, Sensor, Sink, Value
 from gossipfl.sources.live.drivers import open_driver, run_driver
 from gossipfl.sources.source import Source

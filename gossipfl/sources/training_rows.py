@@ -51,9 +51,8 @@ from gossipfl.tasks.registry import task_of
 
 if TYPE_CHECKING:
     from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
-    from gossipfl.sources.lessons.results.following import FollowedResults
     from gossipfl.sources.lessons.results.joining import Joined
-    from gossipfl.sources.lessons.results.results import Results
+    from gossipfl.sources.lessons.results.results import FollowedResults, Results
     from gossipfl.sources.lessons.results.store import ResultStore
 
 # Memory for the rows of a file that grows. The rows at the start can need more.
@@ -126,10 +125,10 @@ class TrainingRows:
 
     def open_results(self) -> "Results":
         """The late results."""
-        from gossipfl.sources.lessons.results.following import (
+        from gossipfl.sources.lessons.results.results import (
             FollowedResults,
+            Results,
         )  # most nodes have none
-        from gossipfl.sources.lessons.results.results import Results
 
         assert isinstance(self.folder, Source)
         assert self.results_path is not None

@@ -9,8 +9,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.preprocessing.inputs import Inputs
-from gossipfl.data.quality.finding import Finding, Reference
-from gossipfl.data.quality.policy import POLICY, Action
+from gossipfl.data.quality.finding import POLICY, Action, Finding, Reference
 from gossipfl.data.quality.screen import Screened, screen
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Moments

@@ -11,7 +11,7 @@ from gossipfl.data.pictures.decoding import decode
 from gossipfl.lab.swarm import gates, watched
 from gossipfl.operator.viewer import labelling
 from gossipfl.sources.cameras.folder import FolderFrames
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from tests.pretrained import network_or_skip
 
 

@@ -185,7 +185,7 @@ async def test_one_mqtt_session_teaches_from_nothing_and_gets_every_reply(tmp_pa
 
 
 def test_put_says_that_it_merges_the_rows_of_a_loop(tmp_path, monkeypatch):
-    monkeypatch.setattr("gossipfl.sources.program.merging.BURST_S", DEADLINE_S)
+    monkeypatch.setattr("gossipfl.sources.program.inbox.BURST_S", DEADLINE_S)
     node = gossipfl.Node(tmp_path, data="python://")
     for outdoor in range(9):
         node.put({"outdoor": outdoor})

@@ -12,7 +12,7 @@ import trio
 from gossipfl.common.addresses import parse_data
 from gossipfl.errors import ConfigError
 from gossipfl.plugins.checks import check_front_end, check_source, check_task
-from gossipfl.sources.front_ends.registry import FRONT_ENDS
+from gossipfl.sources.front_ends.front_end import FRONT_ENDS
 from gossipfl.sources.live.drivers import CAMERA, DRIVERS, run_driver
 from gossipfl.sources.program import driver as program
 from gossipfl.sources.program.inbox import with_inbox

@@ -14,7 +14,7 @@ from gossipfl.operator.definitions import task_list
 from gossipfl.operator.viewer.proposals import plan_for, read_offers
 from gossipfl.sources.cameras.frames import Newest
 from gossipfl.sources.cameras.web import WebFrames
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.sources.live.rows import time_text
 from gossipfl.sources.program.inbox import with_inbox
 from gossipfl.tasks.anomaly_detection.live import Live

@@ -14,7 +14,7 @@ from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.quality.screen import Screen
 from gossipfl.data.results.matching import Result
 from gossipfl.sources.lessons.calls.places import lessons_path
-from gossipfl.sources.lessons.results import dropping
+from gossipfl.sources.lessons.results import tables
 from gossipfl.sources.lessons.results.store import read_lessons
 from tests.simulation.cluster import until
 from tests.simulation.drafted import Drafted
@@ -114,7 +114,7 @@ async def test_a_full_store_says_what_goes_and_keeps_rare_classes_unless_it_is_p
     def lessons(count, *classes):
         return [x | {"value": classes[n % len(classes)]} for n, x in enumerate(rooms(rng, count))]
 
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 600)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 600)
     hall = found(cluster, **privacy)
     async with cluster.open():
         replies = await teach(hall, lessons(25, "off") + lessons(575, "low", "high"))
@@ -136,7 +136,7 @@ async def test_a_full_store_says_what_goes_and_keeps_rare_classes_unless_it_is_p
 
 
 async def test_a_node_without_a_model_says_what_goes(autojump_clock, cluster, rng, monkeypatch):
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 5)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 5)
     hall = found(cluster)
     async with cluster.open():
         assert (await teach(hall, rooms(rng, 8)))[-1]["dropped"] == 3

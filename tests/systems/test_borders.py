@@ -12,7 +12,7 @@ SYSTEMS = PACKAGE / "common/systems"
 DRIVERS = (
     # Elsewhere, these say that they need Linux.
     *("cli/service.py", "cli/support/service_sources.py", "monitoring/alarms/program.py"),
-    *("runtime/terminals.py", "sources/serial/port.py", "sources/modbus/wires.py"),
+    *("runtime/terminals.py", "sources/serial/port.py", "sources/modbus/link.py"),
     *("microcontrollers/gateway/uart.py", "sources/live/child.py"),
     *("lab/swarm/namespaces.py", "lab/swarm/switchboard.py", "lab/swarm/python_device.py"),
     # Elsewhere, a node works without these: it polls, uses the disk, or lets LLVM load its code.

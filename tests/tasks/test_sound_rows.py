@@ -11,8 +11,7 @@ from gossipfl.api.simulate import prepare
 from gossipfl.cli import data_show, evaluate, predict, train
 from gossipfl.cli.status import describe_quality
 from gossipfl.common.options import read_options
-from gossipfl.data.quality.finding import Cause
-from gossipfl.data.quality.policy import POLICY
+from gossipfl.data.quality.finding import POLICY, Cause
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.learning.own.training import FIRST_ROUND
 from gossipfl.offline_training.spec import TrainSpec

@@ -7,7 +7,7 @@ import shutil
 from gossipfl.common.addresses import COMMAND, SOUND_CARD, Address, Addresses, describes_signal
 from gossipfl.data.format import PLAIN
 from gossipfl.errors import ConfigError, Unreachable
-from gossipfl.sources.live.command import Command
+from gossipfl.sources.live.child import Command
 from gossipfl.sources.live.driver import Driver
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.serial.port import find_port, port_group

@@ -23,8 +23,7 @@ from gossipfl.sources.serial.port import find_port
 from gossipfl.sources.standard_input import Start
 from gossipfl.sources.windows import ports
 from gossipfl.sources.windows.address import StreamAddress, parse_stream
-from gossipfl.sources.windows.capture import LineCapture
-from gossipfl.sources.windows.outputs import WAV_ENDINGS, CsvRows, Rows, WavRows
+from gossipfl.sources.windows.capture import WAV_ENDINGS, CsvRows, LineCapture, Rows, WavRows
 from gossipfl.sources.windows.problems import Problem, Problems
 from gossipfl.sources.windows.stream import Stream
 from gossipfl.tasks.output import Output

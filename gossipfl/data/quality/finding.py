@@ -1,7 +1,8 @@
-"""The interface of all checks: what they get, and what they find."""
+"""The interface of all checks: what they get, what they find, and what follows from that."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from enum import Enum, auto
+from enum import Enum, Flag, auto
+from typing import Final
 
 from attrs import frozen
 
@@ -72,3 +73,28 @@ class Check:
     def compare(self, reference: Reference) -> Iterable[Finding]:
         """What the rows of the latest `look` show beside the reference. This is quick."""
         return ()
+
+
+class Action(Flag):
+    NONE = 0
+    LIMIT = auto()  # the rows teach with the nearest value that their inputs explain
+    SKIP = auto()  # the rows teach nothing
+    WARN = auto()  # a node shows a problem
+    PAUSE = auto()  # the machine teaches nothing
+    ASK = auto()  # the same until the owner answers, and it publishes no statistics
+
+
+# What follows from each finding. Every finding is also reported.
+POLICY: Final = {
+    Cause.STRAY: Action.LIMIT,
+    Cause.NONSENSE: Action.SKIP,
+    Cause.BROKEN: Action.SKIP | Action.WARN | Action.PAUSE,
+    Cause.FROZEN: Action.SKIP,
+    Cause.SENSELESS: Action.SKIP | Action.WARN | Action.PAUSE,
+    Cause.INTERLUDE: Action.NONE,
+    Cause.FORMER_UNIT: Action.SKIP,
+    Cause.CHANGED_UNIT: Action.WARN | Action.ASK,
+    Cause.OTHER_UNIT: Action.WARN | Action.ASK,
+    Cause.ODD_SIZE: Action.WARN,
+    Cause.STUCK: Action.WARN,
+}

@@ -13,8 +13,7 @@ from gossipfl.data.quality.checks.nonsense import Labels
 from gossipfl.data.quality.checks.strays import Strays
 from gossipfl.data.quality.checks.stuck import Stuck, StuckInputs
 from gossipfl.data.quality.checks.units import Units
-from gossipfl.data.quality.finding import Check, Finding, Reference
-from gossipfl.data.quality.policy import POLICY, Action
+from gossipfl.data.quality.finding import POLICY, Action, Check, Finding, Reference
 from gossipfl.data.quality.sizes import Lane, lanes_of
 from gossipfl.data.schema import Schema
 

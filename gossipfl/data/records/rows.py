@@ -42,9 +42,9 @@ from gossipfl.data.records.cells import (
 from gossipfl.data.records.keys import TIME, why_no_reading
 from gossipfl.data.records.lines.influx import INTEGER, LENGTH_MAX, split_protocol
 from gossipfl.data.records.lines.logs import is_board_message, leading_time
+from gossipfl.data.records.lines.names import KEYS
 from gossipfl.data.records.lines.pairs import Pair, find_pairs, split_values
 from gossipfl.data.records.lines.reader import LineReader
-from gossipfl.data.records.lines.senders import KEYS
 from gossipfl.data.records.readings import Sensor, Value
 from gossipfl.data.records.values import read_value
 from gossipfl.data.resampling.changes import find_roles

@@ -26,10 +26,9 @@ from gossipfl.data.sampling.days import DaySamples
 from gossipfl.data.sampling.known_rows import KnownRows
 from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.quota import ClassQuota
-from gossipfl.data.sampling.reservoir import Reservoir
+from gossipfl.data.sampling.reservoir import Reservoir, Unanswered
 from gossipfl.data.sampling.rewrites import are_among, find_changes
 from gossipfl.data.sampling.split import Correction, Splitter
-from gossipfl.data.sampling.unanswered import Unanswered
 
 # Limit of the validation rows, in multiples of their share. Small files and classes have more than
 # their share.

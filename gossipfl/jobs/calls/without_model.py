@@ -31,8 +31,7 @@ from gossipfl.jobs.calls.requests import (
 )
 from gossipfl.jobs.calls.times import FoundTime
 from gossipfl.jobs.running import RunningJob
-from gossipfl.sources.lessons.calls.copies import remove_from_copies
-from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path
+from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path, remove_from_copies
 from gossipfl.sources.lessons.calls.spelling import write_spelling
 from gossipfl.sources.lessons.results.joining import Joined
 from gossipfl.sources.lessons.results.store import Overflow, ResultStore, open_lessons

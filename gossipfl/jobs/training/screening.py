@@ -16,8 +16,7 @@ from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.quality.checks.jumps import Jump
 from gossipfl.data.quality.checks.nonsense import WILD_MIN
 from gossipfl.data.quality.checks.units import SETTLED_ROWS, OtherUnit
-from gossipfl.data.quality.finding import Cause, Finding, Reference
-from gossipfl.data.quality.policy import POLICY, Action
+from gossipfl.data.quality.finding import POLICY, Action, Cause, Finding, Reference
 from gossipfl.data.quality.screen import Screen, Screened
 from gossipfl.data.quality.sizes import is_comparable, lanes_of, outgrown_ranges
 from gossipfl.data.sampling.readings import Readings

@@ -11,7 +11,7 @@ from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.groups import Groups
 from gossipfl.data.format import FileFormat
-from gossipfl.data.quality.policy import POLICY, Action
+from gossipfl.data.quality.finding import POLICY, Action
 from gossipfl.data.quality.screen import Screened
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Moments, moments_of

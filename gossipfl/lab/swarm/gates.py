@@ -22,7 +22,7 @@ from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.lab.swarm.watched import Demonstration, Show, ShowSource, record_rows, wait_for
 from gossipfl.operator.definitions.first_file import make_manifests
 from gossipfl.operator.viewer.viewer import Viewer
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.sources.live.day import Day, Line
 from gossipfl.tasks.draft_options import split
 from gossipfl.tasks.teaching.baseline import HISTORY_ROWS_MIN

@@ -9,7 +9,7 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.data.pictures.decoding import Picture, decode, squared
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import difference
 from gossipfl.sources.live.viewfinder import SIDE_MAX, Region, Shot, crop
 
 # Pictures that are compared: of the event, and of the latest USUAL_LATEST that show no event.
@@ -19,7 +19,7 @@ USUAL_LATEST = 30
 # Pixels a side at which they are compared, and of the cells from which marks are made.
 SIDE = 96
 CELL = 4
-# A cell differs from this mean of `Scene.difference` on. Marks of fewer cells are noise.
+# A cell differs from this mean of `difference` on. Marks of fewer cells are noise.
 DIFFERS = 0.3
 CELLS_MIN = 3
 MARKS_MAX: Final = 4
@@ -43,9 +43,9 @@ def choose_evidence(during: Sequence[Shot], usual: Sequence[Shot]) -> Evidence:
         return Evidence(during[-1])
     reference = _most_typical(usual)
     pixels = _pixels(reference)
-    found = ((each, Scene.difference(_pixels(each), pixels)) for each in during)
-    shot, difference = max(found, key=lambda each: each[1].sum())
-    cells = difference.reshape(SIDE // CELL, CELL, -1, CELL).mean(axis=(1, 3)) >= DIFFERS
+    found = ((each, difference(_pixels(each), pixels)) for each in during)
+    shot, marks = max(found, key=lambda each: each[1].sum())
+    cells = marks.reshape(SIDE // CELL, CELL, -1, CELL).mean(axis=(1, 3)) >= DIFFERS
     return Evidence(shot, reference, tuple(_within(region, each) for each in _boxes(cells)))
 
 
@@ -63,7 +63,7 @@ def _most_typical(shots: Sequence[Shot]) -> Shot:
     pictures = [*map(_pixels, shots)]
     apart = np.zeros(len(shots))
     for one, other in combinations(range(len(shots)), 2):
-        apart[[one, other]] += Scene.difference(pictures[one], pictures[other]).sum()
+        apart[[one, other]] += difference(pictures[one], pictures[other]).sum()
     return shots[len(shots) - 1 - int(apart[::-1].argmin())]
 
 

@@ -23,9 +23,8 @@ from gossipfl.sources.cameras.frames import (
     Frames,
     Newest,
 )
-from gossipfl.sources.cameras.jpegs import START, offer_jpegs
 from gossipfl.sources.cameras.login import Login
-from gossipfl.sources.cameras.multipart import offer_parts
+from gossipfl.sources.cameras.multipart import START, offer_jpegs, offer_parts
 from gossipfl.sources.cameras.query import LOGIN_OPTIONS, target_of, variable_of
 from gossipfl.sources.cameras.response import Response
 from gossipfl.transports.web.address import WebAddress

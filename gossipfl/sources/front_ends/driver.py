@@ -18,8 +18,7 @@ from gossipfl.data.records.lines.samples import kept_places
 from gossipfl.data.schema import COLUMNS_MAX, Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError, Unreachable
-from gossipfl.sources.front_ends.front_end import Window
-from gossipfl.sources.front_ends.registry import FRONT_ENDS
+from gossipfl.sources.front_ends.front_end import FRONT_ENDS, Window
 from gossipfl.sources.live.driver import COMMON_OPTIONS, Driver, Sensor, Sink, Value, number_of
 from gossipfl.sources.windows.address import StreamAddress, parse_stream
 from gossipfl.sources.windows.pcm import Gap

@@ -5,13 +5,22 @@ Connections, formats, windows, silence and clipping are the same for all, and no
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import ClassVar
+from typing import ClassVar, Final
 
 from attrs import frozen
 
 from gossipfl.common.addresses import Address
 from gossipfl.common.arrays import Float32Array
+from gossipfl.common.plugins import Registry
 from gossipfl.sources.live.driver import Sensor, Value
+
+# The code of each is imported when an address first names it.
+FRONT_ENDS: Final[Registry[FrontEnd]] = Registry(
+    "front end",
+    "gossipfl.front_ends",
+    "gossipfl.sources.front_ends.front_end:FrontEnd",
+    {"bands": "gossipfl.sources.front_ends.bands:Bands"},
+)
 
 
 @frozen(eq=False)

@@ -13,8 +13,7 @@ from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, PeerError, Unreachable, Untrusted
 from gossipfl.sources.homeassistant.connection import NOT_HOME_ASSISTANT, Connection
 from gossipfl.sources.homeassistant.entities import number
-from gossipfl.sources.homeassistant.house import House
-from gossipfl.sources.homeassistant.named import Named
+from gossipfl.sources.homeassistant.house import House, Named
 from gossipfl.sources.homeassistant.session import Session
 from gossipfl.sources.live.driver import Driver, Sink
 from gossipfl.transports.tcp import GONE, Stream, reason_of

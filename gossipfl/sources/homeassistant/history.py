@@ -33,9 +33,9 @@ from gossipfl.sources.homeassistant.entities import (
     unit_of,
 )
 from gossipfl.sources.homeassistant.house import Entity, House
-from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.rows import time_text
+from gossipfl.sources.live.tracks import Cycles
 
 # Lengths of a span, in seconds.
 SPANS_S: Final[tuple[float, ...]] = (DAY_S, 6 * HOUR_S, HOUR_S, 900, 300)

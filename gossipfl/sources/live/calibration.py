@@ -11,10 +11,10 @@ from gossipfl.common.addresses import Address
 from gossipfl.data.cells.units import conversion, stated_unit
 from gossipfl.data.cleaning.codes import RARE
 from gossipfl.errors import ConfigError
-from gossipfl.sources.live.codes import is_code, suspected_code
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.selection import Selection
 from gossipfl.sources.live.table import SENSORS_MAX
+from gossipfl.sources.live.tracks import is_code, suspected_code
 
 _EXAMPLES: Final = {
     "scale": "air:0.1,level:5/1023",

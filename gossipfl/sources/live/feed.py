@@ -15,13 +15,11 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.errors import PeerError, Untrusted, first_error
 from gossipfl.sources.live.calibration import Calibration
-from gossipfl.sources.live.driver import Backlog, Driver, History, Inherited, Sensor, Value
+from gossipfl.sources.live.driver import Backlog, Driver, Fanout, History, Inherited, Sensor, Value
 from gossipfl.sources.live.drivers import run_driver
 from gossipfl.sources.live.expiry import VALID_MIN_S
-from gossipfl.sources.live.fanout import Fanout
-from gossipfl.sources.live.history import Replay
 from gossipfl.sources.live.names import find_sensor
-from gossipfl.sources.live.rows import Row
+from gossipfl.sources.live.rows import Replay, Row
 from gossipfl.sources.live.selection import NAME_LENGTH_MAX, OTHER_MACHINE, Selection, kind_of
 from gossipfl.sources.live.table import SENSORS_MAX, Scale, Table
 from gossipfl.sources.live.tracks import Track, clean_word, printable

@@ -25,8 +25,7 @@ from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.sources.live.recording import read_note
 from gossipfl.sources.live.rows import cell_text
-from gossipfl.sources.live.successors import ENTRIES_MAX, SUCCESSORS, Successors
-from gossipfl.sources.live.table import RENAMED
+from gossipfl.sources.live.table import ENTRIES_MAX, RENAMED, SUCCESSORS, Successors
 from gossipfl.sources.live.tracks import Track
 
 QUESTIONS_MAX: Final = 8

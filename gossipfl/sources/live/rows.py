@@ -2,22 +2,28 @@
 
 import csv
 import datetime
+import heapq
 import io
 import math
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import repeat
 from typing import Final
 
 from attrs import frozen
 
 from gossipfl.data.cells.spreadsheets import as_text
 from gossipfl.data.readers.recorded import TIME
+from gossipfl.sources.live.driver import History
+from gossipfl.sources.live.table import Scale
 from gossipfl.sources.live.tracks import Track
 
 # In longer steps, a level is its mean. In others it is the last reading.
 LAST_READING_MAX_S: Final = 60.0
 # Earlier times are those of a clock that has not been set: September 2020.
 CLOCK_SET_S: Final = 1.6e9
+# Readings and cells between two chances for other tasks to run.
+WORK_MAX: Final = 20_000
 
 
 @frozen
@@ -121,3 +127,48 @@ def append_whole(file: io.FileIO, lines: bytes, *, syncs: bool = False) -> None:
     except OSError:
         file.truncate(size)
         raise
+
+
+class Replay:
+    """Makes rows from the readings that a device has stored, by the rules for live ones.
+
+    Takes successive spans of one address, so that a row can reach across two of them.
+    """
+
+    def __init__(self, row_s: float, from_s: float, on_reading: Callable[[Track], None]) -> None:
+        """on_reading: gets a twin of the live track, after each of its past readings."""
+        self.row_s, self.until_s, self._on_reading = row_s, from_s, on_reading
+        self._tracks: dict[str, Track] = {}
+        self._maker = RowMaker(self._tracks.values, row_s, from_s)
+
+    def rows(
+        self, past: Sequence[tuple[Track, Scale, History]], until_s: float
+    ) -> Iterator[list[Row]]:
+        """The rows of the next span that have a value, in parts.  past: with the live tracks."""
+        from_s = self.until_s
+        self.until_s = until_s
+        streams = [zip(history, repeat((self._twin(live), scale))) for live, scale, history in past]
+        rows: list[Row] = []
+        work = 0
+        now_s = from_s
+        merged = heapq.merge(*streams, key=lambda each: each[0][0])
+        for (time_s, value), (track, scale) in (*merged, ((until_s, None), (None, None))):
+            is_known = track is not None and track.at_s is not None and time_s < from_s
+            now_s = min(max(now_s, time_s), until_s)
+            for row in self._maker.until(now_s):
+                rows += [row] if row.values else []
+                work += len(row.units)
+                if work >= WORK_MAX:
+                    yield rows
+                    rows = []
+                    work = 0
+            if track is not None and not is_known and time_s <= until_s:
+                track.put(value, now_s, scale)
+                self._on_reading(track)
+            work += 1
+        yield rows
+
+    def _twin(self, live: Track) -> Track:
+        twin = Track(live.name, live.origin, live.unit, live.kind, live.holds, live.in_rows)
+        twin.own_codes = live.own_codes
+        return self._tracks.setdefault(live.name, twin)

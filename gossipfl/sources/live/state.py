@@ -11,9 +11,8 @@ import attrs
 
 from gossipfl.data.kinds import KINDS
 from gossipfl.data.records.readings import Summary
-from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.expiry import Pace
-from gossipfl.sources.live.tracks import Retained, Track
+from gossipfl.sources.live.tracks import Cycles, Retained, Track
 
 # Whatever changes a track changes one of these.
 _VERSION: Final = attrgetter(

@@ -5,20 +5,32 @@ Sums replace the spans of `data/resampling/signal.py`, so memory does not grow w
 
 import math
 from collections import deque
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+import numpy as np
 from attrs import define, field
 
+from gossipfl.data.cells.units import find_unit
 from gossipfl.data.cells.words import clean_text, is_missing
-from gossipfl.data.cleaning.codes import MEASURED
+from gossipfl.data.cleaning.codes import (
+    APART_IF_RARE,
+    CODES,
+    MEASURED,
+    RARE,
+    SUDDEN_ROWS,
+    sudden_codes,
+)
+from gossipfl.data.cleaning.everyday import is_everyday, names_thermometer
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.readings import Summary
 from gossipfl.data.resampling.signal import COVERED_MIN
-from gossipfl.sources.live.codes import is_code, suspected_code
-from gossipfl.sources.live.cycles import Cycles
 from gossipfl.sources.live.driver import Sensor, Value
 from gossipfl.sources.live.expiry import VALID_MIN_S, Pace
 
+# Cycles in a row with one reading above 0 that show amounts. A meter can restart just once while
+# the node is off.
+SURE: Final = 2
 WORD_LENGTH_MAX: Final = 40
 # A sensor with more different words sends text, such as times or a log.
 WORDS_MAX: Final = 32
@@ -28,6 +40,38 @@ NUMBER_MAX: Final = 1e38
 DECIBELS_MAX: Final = 2000.0
 # Devices whose clock is not set state a Unix time before this one.
 DATED_MIN_S: Final = 1e9
+# In hundredths, which also finds a code that was scaled, or stored as float32.
+_SUSPECTS: Final = {round(100 * code): code for code in CODES}
+# What a DS18B20 returns before its first measurement, by unit.
+_POWER_UP: Final = {"°C": 85.0, "°F": 185.0, "": 85.0}
+
+
+@define
+class Cycles:
+    """Follows a total that says when it has last restarted, as with Home Assistant's `last_reset`.
+
+    A meter of the day has many readings in each cycle. A sensor that begins a new cycle with each
+    reading is no meter: each of its readings is an amount.
+    cycle, value: of the latest reading.  singles: see `SURE`.
+    """
+
+    cycle: str = ""
+    value: float = 0.0
+    singles: int = 0
+
+    @property
+    def are_amounts(self) -> bool:
+        return self.singles >= SURE
+
+    def add(self, cycle: str, value: float) -> float:
+        """What a reading adds to the sum. One that is repeated adds nothing."""
+        is_new = not cycle or cycle != self.cycle
+        added = value if is_new else value - self.value
+        if added and cycle and self.cycle and not self.are_amounts:
+            self.singles = self.singles + 1 if is_new else 0
+        self.cycle = cycle
+        self.value = value
+        return added
 
 
 def clean_word(text: str) -> str | None:
@@ -302,3 +346,31 @@ class Track:
             self.words.append(word)
         self.recent.append(float(self.words.index(word) if word in self.words else -1))
         return word
+
+
+def suspected_code(value: float) -> float | None:
+    """The code that a finite number equals, or None."""
+    code = _SUSPECTS.get(round(100 * value))
+    return code if code is not None and abs(value - code) < 1e-4 else None
+
+
+def is_code(code: float, name: str, unit: str, recent: Sequence[float], repeats: int) -> bool:
+    """Whether a suspected code is no reading.
+
+    recent: the latest readings.  repeats: number of codes that have followed them.
+    """
+    if is_everyday(code, name, unit):
+        return False
+    if code in RARE:
+        if not recent:
+            return True
+        # A meter passes 655.35, and the power of a house -999.
+        low = min(recent)
+        high = max(recent)
+        margin = max(high - low, APART_IF_RARE * abs(code))
+        return not low - margin <= code <= high + margin
+    if repeats >= SUDDEN_ROWS or (recent and recent[-1] == code):
+        return False
+    if names_thermometer(name, unit) and code == _POWER_UP.get(find_unit(unit) or unit):
+        return not recent or abs(code - recent[-1]) > APART_IF_RARE * code
+    return bool(sudden_codes(np.array(recent, np.float64), np.array([code]))[0])

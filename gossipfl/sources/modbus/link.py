@@ -1,20 +1,27 @@
 """One Modbus connection with one request at a time. All addresses of a line share it."""
 
+import errno
 import math
 import os
+import socket
 from collections import deque
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 from weakref import WeakValueDictionary
 
 import trio
 from attrs import evolve
 
+from gossipfl.common.systems import IS_WINDOWS, refuse_on_windows
+from gossipfl.common.systems.forks import withhold
 from gossipfl.errors import PeerError, Unreachable
-from gossipfl.sources.modbus import frames, wires
+from gossipfl.sources.modbus import frames
 from gossipfl.sources.modbus.registers import Span
 from gossipfl.sources.modbus.settings import Line, Settings
+
+if not IS_WINDOWS:
+    import termios
 
 # Late answers lengthen the timeout up to this.
 PATIENCE_MAX_S: Final = 30.0
@@ -26,6 +33,8 @@ PAUSE_MAX_S = 1.0
 BUSY: Final = (5, 6)
 _NUMBER_MAX: Final = 0xFFFF
 _links: Final = trio.lowlevel.RunVar["WeakValueDictionary[tuple[str, int], Link]"]("modbus")
+CONNECT_S: Final = 10.0
+READ_BYTES: Final = 1024
 
 
 class Refused(PeerError):
@@ -104,7 +113,7 @@ class Link:
 
     async def _read(self, span: Span, settings: Settings) -> list[int] | int:
         if self._wire is None:
-            self._wire = await wires.open_wire(self.line)
+            self._wire = await open_wire(self.line)
             await trio.sleep(settings.delay_s)
         is_owing = span.unit_id in self._owing
         since_s = self._owing.setdefault(span.unit_id, trio.current_time())
@@ -189,7 +198,7 @@ class Link:
 
     async def _receive(self) -> bytes:
         assert self._wire is not None
-        if received := await self._wire.receive_some(wires.READ_BYTES):
+        if received := await self._wire.receive_some(READ_BYTES):
             return bytes(received)
         raise trio.BrokenResourceError
 
@@ -228,3 +237,66 @@ class Link:
         if has_bytes:
             return f"bytes arrive, but they do not fit the request; check the unit id, or {other}"
         return f"check the unit id; for a slow device add timeout=20; for a gateway {other}"
+
+
+async def open_wire(line: Line) -> trio.abc.Stream:
+    """Raises Unreachable."""
+    if line.device:
+        return SerialPort(line)
+    try:
+        with trio.fail_after(CONNECT_S):
+            return withhold(await trio.open_tcp_stream(line.host, line.port))
+    except socket.gaierror, UnicodeError:
+        raise Unreachable("the host name is not known; check it, or use the IP address") from None
+    except OSError, trio.TooSlowError:
+        raise Unreachable(
+            f"no connection to port {line.port}. Check that the device is on, that Modbus TCP is "
+            "enabled, and that no other program uses its only connection"
+        ) from None
+
+
+class SerialPort(trio.abc.Stream):
+    """pyserial sets the port up, and trio waits for its bytes."""
+
+    def __init__(self, line: Line) -> None:
+        refuse_on_windows("Modbus on a serial port")
+        import serial
+
+        try:
+            self._port = serial.Serial(
+                line.device, line.baud, stopbits=line.stop_bits, exclusive=True
+            )
+        except (OSError, ValueError, termios.error) as error:
+            raise Unreachable(_explain(getattr(error, "errno", None))) from None
+        withhold(self._port)
+        # Virtual ports, such as those of socat, have no parity and can refuse it.
+        with suppress(OSError, termios.error):
+            self._port.parity = line.parity.upper()
+            self._port.bytesize = line.data_bits
+
+    async def send_all(self, data: bytes | bytearray | memoryview) -> None:
+        while data:
+            await trio.lowlevel.wait_writable(self._port)
+            data = data[os.write(self._port.fileno(), data) :]
+
+    async def wait_send_all_might_not_block(self) -> None:
+        await trio.lowlevel.wait_writable(self._port)
+
+    async def receive_some(self, max_bytes: int | None = None) -> bytes:
+        # As pyserial sets it up, a port without input reads as ended. So the wait comes first.
+        await trio.lowlevel.wait_readable(self._port)
+        return os.read(self._port.fileno(), max_bytes or READ_BYTES)
+
+    async def aclose(self) -> None:
+        trio.lowlevel.notify_closing(self._port)
+        self._port.close()
+
+
+def _explain(number: int | None) -> str:
+    if number in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
+        return "the adapter is not plugged in; `ls /dev/serial/by-id` lists those that are"
+    if number in (errno.EACCES, errno.EPERM):
+        return "no permission for the port; add your user to the group dialout, and log in again"
+    if number in (errno.EBUSY, errno.EAGAIN):
+        return "another program uses the port; end it, because a line has only one client"
+    return "this is no serial port, or it lacks these settings; check path and baud"

@@ -15,14 +15,13 @@ from attrs import evolve, frozen
 from gossipfl.common.listing import first_names
 from gossipfl.errors import ConfigError
 from gossipfl.sources.live.driver import Details
-from gossipfl.sources.modbus.blocks import plan_blocks
 from gossipfl.sources.modbus.doubts import is_doubtful, line_remedy, other_type, shown
 from gossipfl.sources.modbus.link import Link, Refused, Silent
 from gossipfl.sources.modbus.places import other_numberings
 from gossipfl.sources.modbus.register_file import RegisterFile
 from gossipfl.sources.modbus.registers import ORDERS, Register, Span, Table, pattern_of, unpack
 from gossipfl.sources.modbus.settings import Settings
-from gossipfl.sources.modbus.unit import SPLITTING
+from gossipfl.sources.modbus.unit import SPLITTING, plan_blocks
 
 # Some devices ignore what they lack, and `data show` ends after 10 s.
 TIMEOUT_S: Final = 1.0

@@ -1,17 +1,19 @@
 """Polls the registers of one unit. A fault makes as few of them missing as possible."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
+
+from attrs import define, evolve
 
 from gossipfl.common.listing import join_names
 from gossipfl.errors import Unreachable
 from gossipfl.sources.live.driver import Sensor, Sink
-from gossipfl.sources.modbus.blocks import Block, plan_blocks
 from gossipfl.sources.modbus.doubts import is_doubtful, line_remedies, line_remedy, shown
 from gossipfl.sources.modbus.link import Link, Refused, Silent
 from gossipfl.sources.modbus.registers import Register, Span, combined
 from gossipfl.sources.modbus.settings import Settings
 
+BITS_PER_REGISTER: Final = 16
 # Codes of exceptions. Devices use 2, 3 and 4 alike for a request that is too long or has a gap.
 SPLITTING: Final = (2, 3, 4)
 UNIT_ABSENT: Final = (10, 11)
@@ -27,6 +29,56 @@ _REMEDIES: Final = {
     10: "the gateway has no route to it; check the unit id and the gateway's settings",
     11: "it does not answer the gateway; check the unit id, its power and its wires",
 }
+
+
+@define(eq=False)
+class RegisterBlock:
+    """One request.
+
+    parts: in ascending order. None is ever divided, since the halves could be of different times.
+    silences: unanswered polls since its last answer.
+    """
+
+    parts: list[Span]
+    has_answered: bool = False
+    was_refused: bool = False
+    silences: int = 0
+
+    @property
+    def span(self) -> Span:
+        first = self.parts[0]
+        return evolve(first, count=max(each.end for each in self.parts) - first.start)
+
+    def divide(self, words: list[int]) -> dict[Span, list[int]]:
+        first = self.parts[0].start
+        return {each: words[each.start - first : each.end - first] for each in self.parts}
+
+    def halves(self) -> list[RegisterBlock]:
+        middle = len(self.parts) // 2
+        return [RegisterBlock(self.parts[:middle]), RegisterBlock(self.parts[middle:])]
+
+
+def plan_blocks(registers: Iterable[Register], most: int) -> list[RegisterBlock]:
+    """Joins registers that touch each other, up to `most` in a block.
+
+    Gaps are not read, because some devices answer them with zeros for the whole block. The
+    exception is the gap between a value and its exponent: these change together.
+    """
+    groups: list[RegisterBlock] = []
+    for register in registers:
+        whole = RegisterBlock(sorted(set(register.spans)))
+        groups += [whole] if whole.span.count <= most or not register.exponent else whole.halves()
+    blocks: list[RegisterBlock] = []
+    for group in sorted((each for each in groups if each.parts), key=lambda each: each.span):
+        span = group.span
+        last = blocks[-1].span if blocks else None
+        limit = most * BITS_PER_REGISTER if span.table.has_bits else most
+        touches = last and last.table == span.table and span.start <= last.end
+        if last and touches and span.end - last.start <= limit:
+            blocks[-1].parts = sorted({*blocks[-1].parts, *group.parts})
+        else:
+            blocks.append(group)
+    return blocks
 
 
 def explain(refusal: Refused) -> str:
@@ -117,7 +169,7 @@ class Unit:
         if was_off:  # so the blocks were split without need
             self._blocks = plan_blocks(self._registers, self._settings.block)
 
-    async def _read(self, link: Link, block: Block, sink: Sink) -> list[int]:
+    async def _read(self, link: Link, block: RegisterBlock, sink: Sink) -> list[int]:
         """A single lost frame is no failed poll."""
         try:
             return await link.read(block.span, self._settings)
@@ -128,7 +180,7 @@ class Unit:
             sink.miss(each.sensor, f"no answer of unit {self.id} yet")
         return await link.read(block.span, self._settings)
 
-    def _postpone(self, block: Block) -> None:
+    def _postpone(self, block: RegisterBlock) -> None:
         """Some devices ignore what they should refuse. Such a block must not hold up the others."""
         block.silences += 1
         self._blocks.remove(block)
@@ -137,7 +189,7 @@ class Unit:
         if block.silences >= 2 and not block.has_answered and len(block.parts) > 1:
             self._split(block)
 
-    def _split(self, block: Block) -> list[Block]:
+    def _split(self, block: RegisterBlock) -> list[RegisterBlock]:
         at = self._blocks.index(block)
         halves = block.halves()
         self._blocks[at : at + 1] = halves
@@ -175,9 +227,9 @@ class Unit:
             self._trusted.add(register)
             self.doubts.pop(register, None)
 
-    def _registers_in(self, block: Block) -> list[Register]:
+    def _registers_in(self, block: RegisterBlock) -> list[Register]:
         return [each for each in self._registers if {*each.spans} & {*block.parts}]
 
-    def _names(self, block: Block) -> str:
+    def _names(self, block: RegisterBlock) -> str:
         names = [each.sensor.name for each in self._registers_in(block)]
         return f"{join_names(names)} ({block.span.table.name} address {block.span.start})"

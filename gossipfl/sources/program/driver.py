@@ -12,13 +12,11 @@ import trio
 from gossipfl.common.addresses import Address
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.recordings.wav import MARKS, is_wav
-from gossipfl.data.records.lines.framing import is_overlong
+from gossipfl.data.records.lines.framing import Sieve, is_overlong
 from gossipfl.data.records.lines.logs import EPOCH
-from gossipfl.data.records.lines.noise import Sieve
 from gossipfl.data.records.lines.reader import OPTIONS, LineReader
 from gossipfl.errors import ConfigError, DataError, Unreachable
-from gossipfl.sources.live.child import Receive
-from gossipfl.sources.live.command import Command
+from gossipfl.sources.live.child import Command, Receive
 from gossipfl.sources.live.driver import Details, Driver, Sink, number_of
 from gossipfl.sources.live.rows import CLOCK_SET_S
 from gossipfl.sources.program.inbox import find_inbox

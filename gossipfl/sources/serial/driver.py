@@ -1,6 +1,8 @@
 """Reads the lines of a serial port, and says why none arrive."""
 
 import os
+import re
+import struct
 import time
 from typing import ClassVar, Final
 from urllib.parse import quote
@@ -8,16 +10,16 @@ from urllib.parse import quote
 import trio
 
 from gossipfl.common.addresses import Address
-from gossipfl.data.records.lines.framing import decode, find_mark, is_overlong
-from gossipfl.data.records.lines.noise import Sieve
+from gossipfl.data.records.lines.framing import Sieve, decode, find_mark, is_overlong
+from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.reader import OPTIONS, LineReader
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.runtime.terminals import speed_of
-from gossipfl.sources.live.driver import Details, Driver, Sink
-from gossipfl.sources.serial.binary import Layout
-from gossipfl.sources.serial.marks import DAMAGED, Marks
+from gossipfl.sources.live.driver import Details, Driver, Sensor, Sink
 from gossipfl.sources.serial.port import (
+    DAMAGED,
     PARITIES,
+    Marks,
     Settings,
     find_port,
     is_same_port,
@@ -44,6 +46,13 @@ _PROGRAM: Final = (
     "`gossipfl node --data -`. gossipfl never writes to a port; for Modbus, use modbus://"
 )
 UNPLUGGED: Final = "the device was unplugged; plug it in again"
+_TYPES: Final = {
+    **{"int8": "b", "uint8": "B", "int16": "h", "uint16": "H", "int32": "i", "uint32": "I"},
+    **{"float32": "f", "float64": "d"},
+}
+_PART: Final = re.compile(
+    rf" *(?:(?:0x)?([\da-fA-F]{{2}})|x(\d{{1,3}})|\{{([^{{}}:]+):({'|'.join(_TYPES)})(le)?\}}) *"
+)
 
 
 class SerialDriver(Driver):
@@ -73,7 +82,7 @@ class SerialDriver(Driver):
         )
         self._reader = LineReader(address, lossy=True, clock=time.time)
         layout = address.option("binary")
-        self._layout = None if layout is None else Layout(layout)
+        self._layout = None if layout is None else FrameLayout(layout)
 
     def _choice(self, name: str, *words: str) -> str:
         """The first word is the default. Manuals abbreviate parities as N, E and O."""
@@ -119,7 +128,12 @@ class Stream:
     """The bytes since a port was opened."""
 
     def __init__(
-        self, reader: LineReader, sink: Sink, baud: str, now_s: float, layout: Layout | None = None
+        self,
+        reader: LineReader,
+        sink: Sink,
+        baud: str,
+        now_s: float,
+        layout: FrameLayout | None = None,
     ) -> None:
         self._layout = layout
         self._rest = b""
@@ -275,3 +289,46 @@ def _why_noise(sample: bytes, baud: str) -> str:
         f"baud rate, such as ?baud={other}. If it sends binary frames, describe one as in "
         f"'?binary=AA C0 {{dust:uint16le}} x5 AB', or {_PROGRAM}"
     )
+
+
+class FrameLayout:
+    """Reads binary frames of a fixed layout, such as `AA C0 {dust:uint16le} x5 AB`.
+
+    frames: number of those that have been read.
+    """
+
+    def __init__(self, text: str) -> None:
+        """Raises ConfigError."""
+        self._values: list[tuple[Sensor, str, int]] = []
+        self._size = 0
+        self.frames = 0
+        source = b""
+        for fixed, skipped, name, type, little in _PART.findall(text):
+            size = int(skipped or 1)
+            if name:
+                field = named(name.strip(), "0", "")
+                form = "><"[bool(little)] + _TYPES[type]
+                self._values.append((Sensor(field.name, field.unit), form, self._size))
+                size = struct.calcsize(form)
+            source += re.escape(bytes.fromhex(fixed)) if fixed else b".{%d}" % size
+            self._size += size
+        names = {sensor.name for sensor, _, _ in self._values}
+        if _PART.sub("", text) or source[:2] == b".{" or not 0 < len(names) == len(self._values):
+            raise ConfigError(
+                "write a frame as in binary=AA C0 {dust:uint16le} x5 AB. It begins with a fixed "
+                f"byte, x5 skips 5 bytes, and each value has its own name and one of the types "
+                f"{', '.join(_TYPES)}, with le if the low byte is first. Without a fixed first "
+                "byte, let a small program print lines such as air:3.1, and pipe these into `-`"
+            )
+        self._expression = re.compile(source, re.DOTALL)
+
+    def read(self, content: bytes, sink: Sink) -> bytes:
+        """Returns the bytes that can be the beginning of the next frame."""
+        end = 0
+        for frame in self._expression.finditer(content):
+            for sensor, form, at in self._values:
+                value = struct.unpack_from(form, frame[0], at)[0]
+                sink.put(sensor, float(f"{value:.7g}" if form[1] == "f" else value))
+            end = frame.end()
+            self.frames = self.frames + 1
+        return content[end:][-self._size :]

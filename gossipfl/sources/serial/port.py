@@ -27,6 +27,9 @@ STABLE_NAMES: Final = "/dev/serial/by-id/*"
 OTHER_NAMES: Final = ("/dev/ttyUSB*", "/dev/ttyACM*", "/dev/ttyAMA*", "/dev/cu.usb*")
 NAMED_MAX: Final = 6
 PARITIES: Final = ("none", "even", "odd")
+# Stands for a damaged byte in text, where it makes the line noise.
+DAMAGED: Final = b"\xff"
+_MARKED: Final = re.compile(rb"\xff(\xff|\0.|\0?\Z)", re.DOTALL)
 
 
 @frozen(kw_only=True)
@@ -113,7 +116,7 @@ def _configure(port: int, settings: Settings, *, is_real: bool) -> None:
     sizes = {7: termios.CS7, 8: termios.CS8}
     parities = {"none": 0, "even": termios.PARENB, "odd": termios.PARENB | termios.PARODD}
     control = sizes[settings.bits] | parities[settings.parity] if is_real else termios.CS8
-    # Each reader has to remove the marks; see marks.py. All other flags are cleared.
+    # Each reader has to remove the marks; see `Marks`. All other flags are cleared.
     marks = termios.INPCK | termios.PARMRK | (termios.ISTRIP if settings.bits == 7 else 0)
     found = termios.tcgetattr(port)
     termios.tcsetattr(port, termios.TCSANOW, raw_settings(found, settings.speed, control, marks))
@@ -174,3 +177,31 @@ def _holder(path: str) -> str | None:
                 process = Path(link).parents[1]
                 return f"{(process / 'comm').read_text().strip()} (process {process.name})"
     return None
+
+
+class Marks:
+    """Removes the marks that the kernel adds to the bytes of a port; see PARMRK in termios(3).
+
+    A byte with a parity or framing error, and a break, arrive behind 0xFF 0x00. So that this is
+    unambiguous, each valid 0xFF arrives twice.
+    Of one connection. A mark can be split between two reads.
+    """
+
+    def __init__(self) -> None:
+        self._rest = b""
+
+    def split(self, content: bytes) -> list[bytes]:
+        """The bytes as they were sent, in one or more runs. A damaged byte is between each two."""
+        *parts, last = _MARKED.split(self._rest + content)
+        runs = [bytearray()]
+        self._rest = b""
+        for plain, mark in zip(parts[::2], parts[1::2], strict=True):
+            runs[-1] += plain
+            if mark == b"\xff":
+                runs[-1] += mark
+            elif len(mark) < 2:
+                self._rest = b"\xff" + mark
+            else:
+                runs.append(bytearray())
+        runs[-1] += last
+        return [*map(bytes, runs)]

@@ -13,8 +13,7 @@ from gossipfl.data.recordings.wav import CHANNELS_MAX, Encoding, SampleFormat
 from gossipfl.data.records.lines.samples import kept_places
 from gossipfl.data.windows import RATE_MAX_HZ
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.sources.live.child import Receive
-from gossipfl.sources.live.command import Command
+from gossipfl.sources.live.child import Command, Receive
 from gossipfl.sources.live.driver import number_of
 from gossipfl.sources.serial.driver import SerialDriver
 from gossipfl.sources.serial.port import Settings

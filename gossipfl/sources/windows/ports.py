@@ -14,8 +14,7 @@ from gossipfl.common.systems.streams import enlarge_pipe, is_readable
 from gossipfl.errors import PeerError, Unreachable
 from gossipfl.sources.live.child import Receive
 from gossipfl.sources.serial.driver import UNPLUGGED
-from gossipfl.sources.serial.marks import DAMAGED, Marks
-from gossipfl.sources.serial.port import Settings, find_port, is_same_port, opened
+from gossipfl.sources.serial.port import DAMAGED, Marks, Settings, find_port, is_same_port, opened
 from gossipfl.sources.standard_input import Start, read_start
 from gossipfl.sources.windows.address import StreamAddress
 from gossipfl.sources.windows.pace import Pace

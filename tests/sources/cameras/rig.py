@@ -14,7 +14,7 @@ from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.datasets.cameras import Camera, draw_gate
 from gossipfl.data.pictures.decoding import decode, load_pillow
 from gossipfl.errors import PeerError
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.sources.live.drivers import open_driver
 from tests.sources.live.sink import ListSink
 

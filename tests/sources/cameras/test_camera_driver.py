@@ -10,7 +10,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.monitoring.alarms.outages import device_of
 from gossipfl.sources.cameras import driver as camera
 from gossipfl.sources.cameras.folder import FolderFrames
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.sources.live.listener import Listener
 from tests.pretrained import network_or_skip
 from tests.sources.cameras.rig import BARS, bars, driver_of, encoded, failure_of, gate, web_camera

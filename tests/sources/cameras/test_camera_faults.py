@@ -5,7 +5,7 @@ import pytest
 
 from gossipfl.data.datasets.cameras import Camera, draw_gate
 from gossipfl.data.pictures.decoding import decode, load_pillow
-from gossipfl.sources.cameras.faults import FROZEN_S, Faults
+from gossipfl.sources.cameras.driver import FROZEN_S, Faults
 from gossipfl.sources.live.viewfinder import crop
 from tests.sources.cameras.rig import encoded, gate
 

@@ -20,9 +20,8 @@ from gossipfl.runtime.mqtt.client import Client
 from gossipfl.sources.cameras import multipart, response, web
 from gossipfl.sources.cameras.folder import FolderFrames, is_whole
 from gossipfl.sources.cameras.frames import Newest
-from gossipfl.sources.cameras.jpegs import Jpegs
 from gossipfl.sources.cameras.login import digest
-from gossipfl.sources.cameras.multipart import Parts, offer_parts
+from gossipfl.sources.cameras.multipart import Jpegs, Parts, offer_parts
 from gossipfl.sources.cameras.topic import file_in
 from tests.equipment.mosquitto import NO_BROKER, TOOLS, free_port, make_certificates, mosquitto
 from tests.pretrained import network_or_skip, pattern

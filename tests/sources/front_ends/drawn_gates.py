@@ -9,7 +9,7 @@ from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.cells.machines import front_end_column
 from gossipfl.data.datasets.cameras import Camera, draw_gate
 from gossipfl.data.streaming.curves import Curves
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.tasks.teaching.baseline import Baseline
 from gossipfl.tasks.teaching.recogniser import Lesson, Recogniser, Showing
 from gossipfl.tasks.teaching.signature import TeachesNothing, make_signature

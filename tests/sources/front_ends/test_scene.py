@@ -7,7 +7,7 @@ from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.cells.plain_words import in_words
 from gossipfl.data.datasets.cameras import HEIGHT, WIDTH, Camera, draw_gate
 from gossipfl.data.pictures.network import WEIGHTS_SHA256
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene, difference
 from tests.pretrained import network_or_skip, pattern
 
 HOURS = np.arange(0.5, 48, 2.9).tolist()
@@ -73,8 +73,8 @@ def test_the_difference_marks_the_gate_and_not_the_light(site):
     usual = camera.take(closed, 12)
     for hour in HOURS:
         # Infrared changes the contrast between some materials, which marks a few pixels.
-        assert (Scene.difference(camera.take(closed, hour), usual) > 0.5).mean() < 0.005
-        found = Scene.difference(camera.take(opened, hour), usual)
+        assert (difference(camera.take(closed, hour), usual) > 0.5).mean() < 0.005
+        found = difference(camera.take(opened, hour), usual)
         assert found.shape == (HEIGHT, WIDTH)
         assert 0 <= found.min() < found.max() <= 1
         assert found[55:75, 60:100].mean() > 0.5

@@ -12,7 +12,7 @@ from gossipfl.data.cells.plain_words import in_words
 from gossipfl.data.pictures.weights import WEIGHTS_SHA256
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
-from gossipfl.sources.front_ends.scene.scene import Scene
+from gossipfl.sources.front_ends.scene import Scene
 from gossipfl.sources.live.source import LiveSource
 from tests.pretrained import network_or_skip
 from tests.sources.front_ends.drawn_gates import FIRST_SITE, is_during, record, words

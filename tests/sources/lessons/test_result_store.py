@@ -16,7 +16,7 @@ from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.results.matching import Result
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.written import begin_inventory, delete_written
-from gossipfl.sources.lessons.results import connection, dropping, encoding, lot_index
+from gossipfl.sources.lessons.results import connection, encoding, lot_index, tables
 from gossipfl.sources.lessons.results.pages import PAGE_BYTES
 from gossipfl.sources.lessons.results.store import open_lessons, open_timed
 from gossipfl.sources.lessons.store_problems import store_problems
@@ -114,7 +114,7 @@ def test_each_commit_is_synced(store):
 
 
 def test_a_full_store_drops_the_oldest(store, monkeypatch):
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 200)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 200)
     overflows = [store.append([lesson(number)]) for number in range(205)]
     assert read_all(store) == [*map(lesson, range(4, 205))]
     said = [key for overflow in filter(None, overflows) for key in overflow.keys]
@@ -124,14 +124,14 @@ def test_a_full_store_drops_the_oldest(store, monkeypatch):
 
 
 def test_wide_lessons_fill_it_earlier(store, monkeypatch):
-    monkeypatch.setattr(dropping, "READINGS_KEPT", 100)
+    monkeypatch.setattr(tables, "READINGS_KEPT", 100)
     assert store.append([lesson(number, a=1.0, b=2.0) for number in range(60)])
     assert store.count() == 50
 
 
 @pytest.mark.parametrize("keeps_rare", [True, False])
 def test_it_keeps_rare_classes_and_the_proportions_of_others(store, monkeypatch, keeps_rare):
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 400)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 400)
     store.keeps_rare = keeps_rare
     store.append([lesson(number, "jam") for number in range(12)])
     for first in range(100, 1000, 100):
@@ -144,7 +144,7 @@ def test_it_keeps_rare_classes_and_the_proportions_of_others(store, monkeypatch,
 
 
 def test_withdrawals_are_bounded_too(store, monkeypatch):
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 10)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 10)
     for number in range(30):
         store.append([lesson(number), lesson(number).withdrawal])
     assert (store.tally.withdrawn, store.count_changes(), store.dropped.total) == (10, 60, 0)

@@ -15,7 +15,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import StateError
 from gossipfl.runtime.observer import Observer
-from gossipfl.sources.lessons.results import dropping
+from gossipfl.sources.lessons.results import tables
 from gossipfl.sources.source import Source
 from gossipfl.sources.training_rows import read_rows
 from gossipfl.tasks.reading import infer_schema, read
@@ -266,7 +266,7 @@ def test_a_full_disk_refuses_a_result(data, monkeypatch):
 
 
 def test_a_full_store_of_results_for_times_drops_the_oldest_and_says_so(data, monkeypatch):
-    monkeypatch.setattr(dropping, "RESULTS_KEPT", 10)
+    monkeypatch.setattr(tables, "RESULTS_KEPT", 10)
     rows = start(data)
     for number in range(50, 65):
         learn(rows, moment(number, 5.0))

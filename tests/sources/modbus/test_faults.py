@@ -13,7 +13,6 @@ from trio.testing import memory_stream_pair
 from gossipfl.common.addresses import parse_source_address
 from gossipfl.errors import Unreachable
 from gossipfl.sources.live.drivers import open_driver
-from gossipfl.sources.modbus import wires
 from tests.sources.live.sink import ListSink
 
 TWO_BLOCKS = "name,address,type\na,10,uint16\nb,20,uint16"
@@ -73,7 +72,7 @@ class Device:
 @pytest.fixture
 def device(nursery, tmp_path, monkeypatch):
     device = Device(nursery, tmp_path)
-    monkeypatch.setattr(wires, "open_wire", device.connect)
+    monkeypatch.setattr("gossipfl.sources.modbus.link.open_wire", device.connect)
     return device
 
 

@@ -3,11 +3,11 @@
 import pytest
 
 from gossipfl.errors import ConfigError
-from gossipfl.sources.modbus.blocks import plan_blocks
 from gossipfl.sources.modbus.doubts import is_doubtful, line_remedy
 from gossipfl.sources.modbus.places import parse_place, parse_table
 from gossipfl.sources.modbus.register_file import Notation, RegisterFile
 from gossipfl.sources.modbus.registers import Table
+from gossipfl.sources.modbus.unit import plan_blocks
 
 BYTES = "unless it lacks a scale, it is 99 % with the type uint8h and 99 % with uint8"
 

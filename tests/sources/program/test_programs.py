@@ -14,8 +14,7 @@ from gossipfl.common.addresses import parse_data, parse_source_address
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.program import driver
-from gossipfl.sources.program.inbox import WAITING_MAX, with_inbox
-from gossipfl.sources.program.merging import MERGED, MergeWatch
+from gossipfl.sources.program.inbox import MERGED, WAITING_MAX, MergeWatch, with_inbox
 from tests.data.recordings.files import tone, wav_bytes
 from tests.sources.live.sink import ListSink, connected
 

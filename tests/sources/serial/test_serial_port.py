@@ -15,8 +15,7 @@ from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.serial import port as ports
-from gossipfl.sources.serial.binary import Layout
-from gossipfl.sources.serial.driver import Stream
+from gossipfl.sources.serial.driver import FrameLayout, Stream
 from tests.sources.live.sink import ListSink, connected
 
 
@@ -158,7 +157,9 @@ def test_a_port_without_readings_says_why_until_they_arrive(seconds, words):
 def streamed(frame: bytes, query="", layout=None, *, pauses=False) -> ListSink:
     """Ten frames in each second, beginning within one."""
     sink, address = ListSink(), parse_source_address(f"serial:///x?{query}")
-    stream = Stream(LineReader(address, lossy=True), sink, "9600", 0, layout and Layout(layout))
+    stream = Stream(
+        LineReader(address, lossy=True), sink, "9600", 0, layout and FrameLayout(layout)
+    )
     for tenth in range(40):
         stream.take(frame[2:] if tenth == 0 else frame, tenth / 10)
         if pauses:

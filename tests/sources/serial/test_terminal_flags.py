@@ -10,12 +10,10 @@ import trio
 
 from gossipfl.common.addresses import parse_source_address
 from gossipfl.data.records.lines.reader import LineReader
+from gossipfl.sources.modbus.link import SerialPort
 from gossipfl.sources.modbus.settings import Settings as ModbusSettings
-from gossipfl.sources.modbus.wires import SerialPort
-from gossipfl.sources.serial.binary import Layout
-from gossipfl.sources.serial.driver import SerialDriver, Stream
-from gossipfl.sources.serial.marks import Marks
-from gossipfl.sources.serial.port import _configure
+from gossipfl.sources.serial.driver import FrameLayout, SerialDriver, Stream
+from gossipfl.sources.serial.port import Marks, _configure
 from gossipfl.sources.windows.ports import read_port
 from tests.sources.live.sink import ListSink, connected
 
@@ -86,7 +84,7 @@ def test_a_mark_can_be_split_between_two_reads(cut):
 
 def taken(content, layout=None):
     sink, reader = ListSink(), LineReader(parse_source_address("serial:///x"), lossy=True)
-    Stream(reader, sink, "9600", 0, layout and Layout(layout)).take(content, 0)
+    Stream(reader, sink, "9600", 0, layout and FrameLayout(layout)).take(content, 0)
     return sink
 
 

@@ -15,9 +15,10 @@ from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.fleet.view import Silent
 from gossipfl.sources.registry import open_source
-from gossipfl.sources.windows import kept, ports
+from gossipfl.sources.windows import ports
 from gossipfl.sources.windows.address import parse_stream
 from gossipfl.sources.windows.choice import stream_of
+from gossipfl.sources.windows.live import KeptWindows
 from gossipfl.sources.windows.problems import Problem, Problems
 from gossipfl.sources.windows.receiver import Receiver
 from gossipfl.sources.windows.stream import Stream, Windows
@@ -321,7 +322,7 @@ def test_labelled_windows_reach_training_in_stretches(tmp_path):
 
 
 def test_the_labelled_windows_of_each_class_outlast_a_restart(tmp_path, monkeypatch):
-    monkeypatch.setattr(kept, "BYTES_MAX", 2 * 20 * (4 * ROWS + 136))
+    monkeypatch.setattr("gossipfl.sources.windows.live.KEPT_BYTES_MAX", 2 * 20 * (4 * ROWS + 136))
     for label, count in (("hum", 25), ("", 9), ("whine", 5), ("hum", 3)):
         source = source_of(tmp_path)
         source.restore()
@@ -330,7 +331,7 @@ def test_the_labelled_windows_of_each_class_outlast_a_restart(tmp_path, monkeypa
         with (tmp_path / "windows").open("ab") as file:
             file.write(b"torn")
     assert [each.dataset.targets.tolist() for each in found] == [[0] * 20, [1] * 5, [0] * 3]
-    assert not [*kept.KeptWindows(tmp_path / "windows", evolve(SOUND, rate_hz=5)).load()]
+    assert not [*KeptWindows(tmp_path / "windows", evolve(SOUND, rate_hz=5)).load()]
 
 
 @pytest.mark.parametrize("is_renamed", [False, True])

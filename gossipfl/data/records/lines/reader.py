@@ -1,6 +1,7 @@
 """Tries each form of line, and reports the readings of a stream to a sink."""
 
 import re
+from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
@@ -11,7 +12,7 @@ from gossipfl.common.addresses import Address
 from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
 from gossipfl.data.records.documents.loading import INVALID, TOO_DEEP, load_json
 from gossipfl.data.records.keys import unit_of_key, why_no_reading
-from gossipfl.data.records.lines.columns import TOO_WIDE, Columns, Miscounted
+from gossipfl.data.records.lines.columns import GREETING, TOO_WIDE, Columns, Miscounted
 from gossipfl.data.records.lines.framing import (
     CORRUPT,
     LINE_BYTES_MAX,
@@ -23,7 +24,7 @@ from gossipfl.data.records.lines.framing import (
 from gossipfl.data.records.lines.influx import INTEGER, split_protocol
 from gossipfl.data.records.lines.instruments import VICTRON_UNITS, parse_instrument
 from gossipfl.data.records.lines.logs import EPOCH, names_setting, names_time, strip_prefixes
-from gossipfl.data.records.lines.names import NAMES_MAX, Names
+from gossipfl.data.records.lines.names import NAMES_MAX, Names, Senders
 from gossipfl.data.records.lines.pairs import (
     headed,
     named,
@@ -32,12 +33,9 @@ from gossipfl.data.records.lines.pairs import (
     without_repeats,
 )
 from gossipfl.data.records.lines.patterns import BASES, UNDECIDED, Pattern, covers, propose
-from gossipfl.data.records.lines.senders import Senders
-from gossipfl.data.records.lines.states import States
 from gossipfl.data.records.lines.tables import Tables
-from gossipfl.data.records.lines.torn import Shapes
 from gossipfl.data.records.lines.values import Field, NotUnderstood, in_unit, is_unit, unit_name
-from gossipfl.data.records.readings import Details, Readings, Sensor
+from gossipfl.data.records.readings import Details, Readings, Sensor, Value
 from gossipfl.data.records.values import TEXT, LeftOut, read_value
 from gossipfl.errors import ConfigError
 
@@ -66,6 +64,16 @@ _LONG_DOCUMENT: Final = LeftOut(f"longer than {DOCUMENT_CHARS_MAX // 1024} kB")
 _TORN: Final = "a torn line"
 # Lines that are left out for these reasons need no pattern.
 _MEANT: Final = (_TORN, "an old line", "a message of the board", "a line of a meter", "a wrong or")
+STATES_MAX: Final = 50
+_WORDS: Final = re.compile(r"([^\W\d]{1,24}(?: [^\W\d]{1,24}){0,2})[.!]*")
+_STATE: Final = re.compile(
+    r"(?i)\b(?:on|off|true|false|open(?:ed)?|closed|high|low|motion|pressed|released|idle)$"
+    r"|^motion "
+)
+Shape = tuple[str, ...]
+REMEMBERED_LINES: Final = 64
+# A device that sends an odd line this often among the remembered ones means it.
+REPEATS: Final = 3
 
 
 class LineReader:
@@ -446,3 +454,85 @@ def _of_long_table(fields: list[Field]) -> list[Field]:
     one = Field(label or own.name, own.value, own.unit or named_unit)
     used = ("value", "unit" if has_unit else "", label_key)
     return [one, *(each for key, each in by_name.items() if key not in used)]
+
+
+class States:
+    """Recognises devices that print only words, such as `open` or `Motion detected`.
+
+    has_begun: whether a line has been a state.
+    """
+
+    def __init__(self) -> None:
+        self._seen: set[str] = set()
+        self.has_begun = False
+
+    def parse(self, line: str) -> Value:
+        """None for other lines. Unusual words can be a greeting, so they count once they repeat."""
+        found = _WORDS.fullmatch(line)
+        if found is None or (GREETING.search(found[1]) and not self.has_begun):
+            return None
+        value = read_value(found[1])[0]
+        if not isinstance(value, bool | str):
+            return None
+        self.has_begun |= found[1] in self._seen or bool(_STATE.search(found[1]))
+        if len(self._seen) < STATES_MAX:
+            self._seen.add(found[1])
+        return value if self.has_begun else None
+
+
+class Shapes:
+    """Recognises lines that have lost bytes and still parse, by comparing them with earlier lines.
+
+    The names of recent lines.
+
+    lossy: whether bytes can be lost. A pipe loses none.
+    may_omit: whether the lines can be those of a program, which may omit some names.
+    """
+
+    def __init__(self, *, lossy: bool, may_omit: bool) -> None:
+        self._lossy = lossy
+        self._may_omit = may_omit
+        self._recent: deque[Shape] = deque()
+        self._whole: set[Shape] = set()
+
+    def is_torn(self, fields: Sequence[Field]) -> bool:
+        shape = tuple(field.name for field in fields)
+        self._remember(shape)
+        unit = fields[-1].unit
+        # In "a=1 b=2 cu", the beginning of a name looks like a unit.
+        if len(unit) > 1 and any(n.startswith(unit) for each in self._whole for n in each):
+            shape += (unit,)
+            self._remember(shape)
+        if shape in self._whole:
+            return False
+        is_rare = self._recent.count(shape) < REPEATS
+        if is_rare and any(self._is_part(shape, e) for e in self._whole):
+            return True
+        self._whole.add(shape)
+        return False
+
+    def _remember(self, shape: Shape) -> None:
+        self._recent.append(shape)
+        if len(self._recent) > REMEMBERED_LINES:
+            oldest = self._recent.popleft()
+            if oldest not in self._recent:
+                self._whole.discard(oldest)
+
+    def _is_part(self, shape: Shape, whole: Shape) -> bool:
+        # Devices with one pair on each line send all their names before they repeat one.
+        if len(whole) == 1 and (self._recent.count(whole) < 2 or not self._lossy):
+            return False
+        strangers = [name for name in shape if name not in whole]
+        if not strangers:
+            return not self._may_omit and len(shape) < len(whole)
+        stranger, *others = strangers
+        is_alone = len(shape) == 1 and not self._lossy
+        is_joined = any(stranger.startswith(n) and stranger[len(n) :] in whole for n in whole)
+        is_piece = is_joined or any(_is_piece(stranger, name) for name in whole)
+        return not others and not is_alone and is_piece
+
+
+def _is_piece(stranger: str, name: str) -> bool:
+    """Whether a name has lost its beginning or end, or follows the remains of another line."""
+    is_glued = len(name) > 2 and stranger.endswith(name) and stranger[-len(name) - 1].isalpha()
+    return is_glued or name.endswith(stranger) or name.startswith(stranger)

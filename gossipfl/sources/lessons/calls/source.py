@@ -18,8 +18,13 @@ from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
-from gossipfl.sources.lessons.calls.copies import CHANGING, LOCAL_ENDING, SHARED_ENDING, write_time
-from gossipfl.sources.lessons.calls.places import lessons_path
+from gossipfl.sources.lessons.calls.places import (
+    CHANGING,
+    LOCAL_ENDING,
+    SHARED_ENDING,
+    lessons_path,
+    write_time,
+)
 from gossipfl.sources.lessons.calls.rows import ROWS_MAX, LessonRows, as_csv, heading_of
 from gossipfl.sources.source import ReadNewest, Source
 

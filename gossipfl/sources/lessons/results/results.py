@@ -2,27 +2,40 @@
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
 from typing import Final
 
+import numpy as np
 from attrs import evolve
 
 from gossipfl.data.cursors.files import Stamp
+from gossipfl.data.preprocessing.named_rows import MOMENT, own_inputs
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
 from gossipfl.fleet.words import moment
+from gossipfl.sources.lessons.calls.places import remove_from_copies
+from gossipfl.sources.lessons.calls.spelling import has_other_units
 from gossipfl.sources.lessons.results.files import ResultFiles
 from gossipfl.sources.lessons.results.joining import Joined, Joiner
-from gossipfl.sources.lessons.results.lessons import Lessons
-from gossipfl.sources.lessons.results.store import open_lessons, open_timed
+from gossipfl.sources.lessons.results.store import (
+    NAMELESS,
+    Change,
+    ResultStore,
+    open_lessons,
+    open_timed,
+)
 from gossipfl.sources.source import Source
 
 # Seconds for which a logger can hold rows back. Results of that time wait for their rows.
 RECENT_S: Final = 3600.0
+FORMER_UNITS: Final = (
+    "{count:,} lessons are from before --unit has changed, and keep their former units. If these "
+    "were wrong, stop the node and delete {path}, which has all lessons"
+)
 
 
 class Results:
@@ -44,7 +57,7 @@ class Results:
         self.rows = Counter[Key]()
         self._source = source
         self._joiner = Joiner(source)
-        self._lessons = Lessons(source, self.lessons, self._joiner)
+        self._lessons = StoredLessons(source, self.lessons, self._joiner)
         self._followed: dict[Key, Result] = {}  # of files and labels
         self._files = ResultFiles(source)
         self._has_read_files = False
@@ -225,3 +238,134 @@ def _near(results: Iterable[Result], since_s: float, until_s: float) -> list[Res
 
 def _in_order(results: Iterable[Result]) -> list[Result]:
     return sorted(results, key=attrgetter("given_s"))
+
+
+class StoredLessons:
+    """Stores the lessons of one machine, and makes them training rows. None stays in memory.
+
+    Its methods block, and raise StateError.
+    """
+
+    def __init__(self, source: Source, store: ResultStore, joiner: Joiner) -> None:
+        self._source = source
+        self._store = store
+        self._joiner = joiner
+
+    def read(self) -> Iterator[Joined]:
+        """The examples of all stored ones, at the start."""
+        source = self._source
+        today = source.own_format
+        unfit = 0
+        reason = ""
+        in_other_units = 0
+        for lessons in self._store.read_parts():
+            part = self._joiner.join_lessons(lessons)
+            source.taught.note_waiting((), part.waiting)
+            unfit += len(part.unfit)
+            reason = reason or next(iter(part.unfit.values()), "")
+            spellings = {lesson.spellings for lesson in lessons}
+            outdated = {each for each in spellings if has_other_units(each, today)}
+            in_other_units += sum(lesson.spellings in outdated for lesson in lessons)
+            yield part
+        if unfit:
+            source.warnings.append(f"{unfit:,} lessons teach nothing: {reason}")
+        if in_other_units:
+            source.warnings.append(FORMER_UNITS.format(count=in_other_units, path=self._store.path))
+        source.note_lessons((), self._store.read_parts)
+
+    def offer(self, lessons: Sequence[Result]) -> Joined:
+        """Store those that can teach, now or with a later definition."""
+        stored = self._store.find(x.key for x in lessons if not _is_new(x))
+        joined = self._joiner.join_lessons([x for x in lessons if x.key not in stored])
+        if stored:
+            joined.extend(self._join_repeated([x for x in lessons if x.key in stored], stored))
+        kept = [lesson for lesson in lessons if joined.rows[lesson.key]]
+        if not kept:
+            return joined
+        overflow = self._store.append(kept)
+        taught = self._source.taught
+        taught.note_waiting((lesson.key for lesson in kept), joined.waiting)
+        if overflow is not None:  # their rows stay until the next start
+            joined.overflows.append(overflow)
+            taught.note_waiting(overflow.keys, {})
+        self._source.note_lessons(kept, self._store.read_parts)
+        return joined
+
+    def _join_repeated(self, lessons: Sequence[Result], stored: Mapping[Key, Result]) -> Joined:
+        same = {
+            x.key for x in lessons if x._replace(given_s=stored[x.key].given_s) == stored[x.key]
+        }
+        joined = self._joiner.join_lessons([x for x in lessons if x.key not in same], are_new=False)
+        unchanged = self._joiner.join_lessons([stored[key] for key in same])
+        unchanged.additions.clear()
+        joined.extend(unchanged)
+        return joined
+
+    def withdraw(self, lessons: Sequence[Result]) -> Joined:
+        withdrawals = [lesson.withdrawal for lesson in lessons]
+        self._store.append(withdrawals)
+        for lesson in lessons:
+            self._source.taught.marks.pop(lesson.since_s, None)
+        self._source.taught.note_withdrawn(lesson.since_s for lesson in lessons)
+        self._source.taught.note_waiting((lesson.key for lesson in lessons), {})
+        self._source.note_lessons(withdrawals, self._store.read_parts)
+        remove_from_copies(self._store.path, (lesson.since_s for lesson in lessons))
+        return Joined(parts=[(np.array([lesson.since_s for lesson in lessons]), None)])
+
+
+def _is_new(lesson: Result) -> bool:
+    """Without an id and a stated time, nothing can correct a lesson. So the store lacks it."""
+    return lesson.time_s is None and lesson.id == f"{NAMELESS}{lesson.since_s}"
+
+
+class FollowedResults(Results):
+    """Results for a second reader of the same rows. The first reader, or an early call, stores
+    them.
+
+    Only `read` and `follow` may be called.
+    """
+
+    _lesson_changes = 0
+    _timed_changes = 0
+    _read_changes = 0  # the lessons up to this one can have been among those of `read`
+
+    def read(self) -> Iterator[Joined]:
+        with self._reporting():
+            self._lesson_changes = self.lessons.count_changes()
+            self._timed_changes = self.timed.count_changes()
+        yield from super().read()
+        with self._reporting():
+            self._read_changes = self.lessons.count_changes()
+
+    def follow(self, *, is_edited: bool) -> Joined:
+        """The examples of all that has changed since the last call. See `update`."""
+        joined = Joined()
+        with self._reporting():
+            for changes in self.lessons.read_changes(self._lesson_changes):
+                joined.extend(self._follow_lessons(changes))
+                self._lesson_changes = changes[-1].number
+            for changes in self.timed.read_changes(self._timed_changes):
+                joined.extend(self._join([change.result for change in changes]))
+                self._timed_changes = changes[-1].number
+        if self._source.has_log:
+            joined.extend(self.update(is_edited=is_edited))
+        self._source.warnings.clear()  # the first reader has the same
+        return joined
+
+    def _follow_lessons(self, changes: list[Change]) -> Joined:
+        source = self._source
+        stored = [change for change in changes if change.result.values]
+        new = [x.result for x in stored if x.is_first and x.number > self._read_changes]
+        known = [x.result for x in stored if not x.is_first or x.number <= self._read_changes]
+        joined = self._joiner.join_lessons(new)
+        joined.extend(self._joiner.join_lessons(known, are_new=False))
+        if withdrawn := [x.result.since_s for x in changes if not x.result.values]:
+            joined.parts.append((np.array(withdrawn), None))
+            source.taught.note_withdrawn(withdrawn)
+        lessons = [change.result for change in changes]
+        source.taught.note_waiting((lesson.key for lesson in lessons), joined.waiting)
+        inputs = len(own_inputs(source.schema, source.own_format))
+        further = (len(x.readings[-1].keys() - {MOMENT}) > inputs for x in (*new, *known))
+        source.taught.novel += len(joined.waiting) + sum(further)
+        source.note_lessons(lessons, self.lessons.read_parts)
+        return joined

@@ -14,7 +14,6 @@ from gossipfl.runtime.state.migrations.lesson_lines import files_of_lessons, fil
 from gossipfl.sources.lessons.calls.places import database_path
 from gossipfl.sources.lessons.results import tables
 from gossipfl.sources.lessons.results.connection import Connection
-from gossipfl.sources.lessons.results.dropping import Dropped, Tally
 from gossipfl.sources.lessons.results.encoding import (
     COLUMNS,
     decode_label,
@@ -24,6 +23,7 @@ from gossipfl.sources.lessons.results.encoding import (
 )
 from gossipfl.sources.lessons.results.lot_index import LotIndex
 from gossipfl.sources.lessons.results.names import spread_copies
+from gossipfl.sources.lessons.results.tables import Dropped, Tally
 
 # Begins the id of a lesson that came without one.
 NAMELESS: Final = "\t"

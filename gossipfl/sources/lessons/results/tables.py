@@ -1,15 +1,15 @@
-"""The statements that change a store. Each runs within a transaction of its caller."""
+"""The limits of a store, and the statements that change it within the caller's transaction."""
 
 import sqlite3
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import closing
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from gossipfl.common.listing import first_names
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.results.matching import Key, Result
-from gossipfl.sources.lessons.results import dropping
-from gossipfl.sources.lessons.results.dropping import Dropped, Entry, Tally, choose_dropped
+from gossipfl.fleet.words import moment
 from gossipfl.sources.lessons.results.encoding import (
     COLUMNS,
     Codec,
@@ -20,6 +20,16 @@ from gossipfl.sources.lessons.results.encoding import (
 )
 
 HAS_KEY: Final = "id = ? AND until_s = ? AND since_s = ?"
+# A store holds at least this many results, unless they have more readings than this in all.
+# Bytes would be no limit for private clusters, where a row's contents must not change a count.
+RESULTS_KEPT: Final = 100_000
+READINGS_KEPT: Final = 5_000_000
+# It drops some when it has more by this share. Each time, it has to look at all.
+SLACK: Final = 0.01
+# The newest results of each class stay. Together they get half of the store, in this many parts or
+# more. The other half follows the present, so that common classes keep their proportions.
+CLASS_PARTS_MIN: Final = 10
+NAMED_MAX: Final = 8
 
 
 def encode_key(key: Key) -> tuple[bytes, float, float]:
@@ -90,12 +100,12 @@ def put_requests(db: sqlite3.Connection, codec: Codec, requests: Iterable[Result
 
 def forget_withdrawals(db: sqlite3.Connection, tally: Tally) -> Tally:
     """The oldest, if there are more of them than the store can have results."""
-    if tally.withdrawn < (1 + dropping.SLACK) * dropping.RESULTS_KEPT:
+    if tally.withdrawn < (1 + SLACK) * RESULTS_KEPT:
         return tally
     oldest = "SELECT number FROM results WHERE label IS NULL ORDER BY number LIMIT ?"
-    excess = tally.withdrawn - dropping.RESULTS_KEPT
+    excess = tally.withdrawn - RESULTS_KEPT
     db.execute(f"DELETE FROM results WHERE number IN ({oldest})", (excess,))
-    return tally._replace(withdrawn=dropping.RESULTS_KEPT)
+    return tally._replace(withdrawn=RESULTS_KEPT)
 
 
 def drop_results(
@@ -106,7 +116,7 @@ def drop_results(
     present = "FROM results WHERE label IS NOT NULL"
     labels = dict(db.execute(f"SELECT {label}, count(*) {present} GROUP BY 1"))
     with closing(db.execute(f"SELECT number, {label}, readings {present} ORDER BY number")) as rows:
-        numbers = choose_dropped(map(Entry._make, rows), labels, tally)
+        numbers = choose_dropped(map(Candidate._make, rows), labels, tally)
     keys = []
     counts = Counter[bytes]()
     newest_s = 0.0
@@ -139,3 +149,68 @@ def _add_up(rows: list[tuple[Any, ...]]) -> Dropped:
             classes[label_text(cell) if isinstance(cell, float) else str(cell)] += count
     total = sum(count for _, count, _ in rows)
     return Dropped(total, max((until_s for _, _, until_s in rows), default=0.0), dict(classes))
+
+
+class Tally(NamedTuple):
+    """What a store has.  changes: the number of its latest change.  given_s: the latest."""
+
+    kept: int = 0
+    readings: int = 0
+    withdrawn: int = 0
+    changes: int = 0
+    given_s: float = 0.0
+
+    @property
+    def overflows(self) -> bool:
+        has_too_many = self.kept >= (1 + SLACK) * RESULTS_KEPT
+        return has_too_many or self.readings >= (1 + SLACK) * READINGS_KEPT
+
+
+class Candidate(NamedTuple):
+    """A stored result.  label: its encoded class, or b"" if classes do not matter."""
+
+    number: int
+    label: bytes
+    readings: int
+
+
+class Dropped(NamedTuple):
+    """until_s: Unix time at which the newest of them was given.
+
+    classes: the number of each. Empty if they were chosen by age alone.
+    """
+
+    total: int
+    until_s: float
+    classes: Mapping[str, int]
+
+    def describe(self, kind: str, kept: int) -> str:
+        """kind: "lessons" or "results"."""
+        which = "the oldest"
+        if self.classes:
+            names = [f"{name} ({count:,})" for name, count in Counter(self.classes).most_common()]
+            which = f"the oldest of {first_names(names, NAMED_MAX)}, but none of rare classes"
+        return (
+            f"the store is full, so it has dropped {self.total:,} {kind} that were given until "
+            f"{moment(self.until_s, 0)}: {which}. It keeps {kept:,}"
+        )
+
+
+def choose_dropped(
+    entries: Iterable[Candidate], labels: Mapping[bytes, int], tally: Tally
+) -> list[int]:
+    """The numbers of those that go.  entries: the oldest first.  labels: the number of each."""
+    count = tally.kept
+    readings = tally.readings
+    reserve = min(count, RESULTS_KEPT) // 2 // max(len(labels), CLASS_PARTS_MIN)
+    left = Counter(labels)
+    chosen = []
+    for entry in entries:
+        if count <= RESULTS_KEPT and readings <= READINGS_KEPT:
+            break
+        if left[entry.label] > reserve:
+            left[entry.label] -= 1
+            count -= 1
+            readings -= entry.readings
+            chosen.append(entry.number)
+    return chosen
