@@ -203,7 +203,8 @@ class Operator:
             header = Header(ordinal=ordinal, parent=parent, choices=sealed, **public)
             signed = sign_definition(self._authority, parent[0] + step, *manifests, header=header)
             write_private(self.path / DEFINITION, signed)  # this alone puts it into force
-            write_private(self.path / CHOICES, options)  # for earlier releases
+            # If a power cut prevents the lineage, the next merge signs it with these options.
+            write_private(self.path / CHOICES, options)
             definition = open_definition(signed, self._authority.public)
             archive.add(sign_lineage(self._authority, definition.edition, earlier, sealed))
             write_ledger(self.path, evolve(ledger, signed=[*archive.items.values()]))

@@ -9,7 +9,7 @@ import trio
 
 from gossipfl.cluster.groups import Groups, keys_of, step_size_of, terms_of
 from gossipfl.common.arrays import Vector
-from gossipfl.errors import RemoteProtocolError, Untrusted
+from gossipfl.errors import Untrusted
 from gossipfl.fleet.groups import GroupStatus, explain_group, explain_status
 from gossipfl.gossip.groups.roles import Delay, Roles
 from gossipfl.gossip.links.mesh import Neighbour
@@ -255,8 +255,6 @@ class GroupService:
             self._mesh.announce_change()
         elif seat is None:
             return
-        elif self.terms.shows_old_release(message):
-            raise RemoteProtocolError("knows neither idle seats nor summaries")
         elif isinstance(message, GroupBegin | GroupSum):
             self.calls[seat] = message
         elif self.round.host is not None:

@@ -163,8 +163,6 @@ class Host:
         return NONCE_BYTES + census_bytes(self._terms.inputs) + sums_bytes(self._terms.layout)
 
     def _take_join(self, seat: int, join: GroupJoin) -> None:
-        if self._terms.shows_old_release(join):
-            raise RemoteProtocolError("a seat knows neither idle seats nor summaries")
         totals = read_totals(join.totals)
         if totals is not None and (self.totals is None or totals.edition > self.totals.edition):
             moments_in(totals, self._terms.inputs)

@@ -17,8 +17,6 @@ from gossipfl.protocol.wire.groups import (
     CONTINUAL,
     Call,
     GroupBegin,
-    GroupJoin,
-    GroupMessage,
     GroupSum,
 )
 from gossipfl.protocol.wire.messages import encode
@@ -65,16 +63,6 @@ class Terms:
     def mark(self) -> bytes:
         """CONTINUAL, or nothing if the group has no use for it."""
         return CONTINUAL if self.allows_idle or self.layout else b""
-
-    def shows_old_release(self, message: GroupMessage) -> bool:
-        """Whether the sender omits the mark, as nodes up to release 0.8 do."""
-        if isinstance(message, GroupJoin):
-            has_place_for_mark = not message.rounds
-        elif isinstance(message, GroupBegin):
-            has_place_for_mark = not message.nonces
-        else:
-            return False
-        return has_place_for_mark and bool(self.mark) and message.model != self.mark
 
 
 def digest_of(call: Call, before: bytes = b"") -> bytes:

@@ -16,7 +16,7 @@ EDITION_MAX: Final = 2**32 - 1
 ROUNDS_MAX: Final = 2**31 - 1
 BODY_MAX: Final = 2**23
 # In place of a `model`: the sender knows idle seats and summaries. In a call for statistics, all
-# seats do. A group that can have either refuses members that omit this mark.
+# seats do. In a group that can have either, release 0.12 refuses members that omit this mark.
 CONTINUAL: Final = b"\1"
 
 
