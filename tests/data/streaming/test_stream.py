@@ -32,6 +32,16 @@ def test_rows_are_read_alike_with_any_number_of_available_lines(form, ready):
         assert rows(FORMS[form], ready) == ROWS
 
 
+@pytest.mark.parametrize("greeting", ["hello\nSensor ready\nWiFi connected\n", "# by pump 2\n"])
+@pytest.mark.parametrize(("header", "form"), [("", "temp={} hum={}\n"), ("temp hum\n", "{} {}\n")])
+def test_a_row_below_greetings_does_not_wait_for_the_next_line(greeting, header, form):
+    text = greeting + header + "".join(form.format(*row) for row in ROWS)
+    lines = iter(text.splitlines(keepends=True))
+    first = next(stream_rows(lines, "pipe", SCHEMA, PLAIN, None))
+    assert first.values.tolist() == ROWS[0]
+    assert len([*lines]) == len(ROWS) - 1
+
+
 def test_forecasts_from_a_pipe_use_the_past_of_the_target():
     schema = Schema(columns=("temp",), target="temp", windowing=Windowing(length=2, horizon=1))
     assert rows(FORMS["plain"], schema=schema) == [[20.5], [21], [1234.5]]

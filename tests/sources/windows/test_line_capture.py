@@ -64,6 +64,11 @@ def test_a_pause_shows_in_the_times():
     assert float(after.split(",")[0]) - float(before.split(",")[0]) == pytest.approx(2, abs=0.05)
 
 
+def test_a_recording_names_lines_that_are_too_long():
+    with pytest.raises(DataError, match=r"longer than 1024 kB\. Send less"):
+        recorded(["1," * 2**20], "stdin://?rate=10")
+
+
 def test_a_rate_is_not_guessed():
     with pytest.raises(DataError, match="rate=HZ"):
         recorded(["1"] * 20)
