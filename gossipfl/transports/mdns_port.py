@@ -1,152 +1,300 @@
-"""The sockets of multicast DNS: one for each interface and IP version.
+"""Runs `zeroconf` for one interface and IP version, and connects its thread to trio.
 
-So each interface gets only its own addresses (RFC 6762, section 6.2), and the interface of each
-packet is known.
+So each network gets only its own addresses (RFC 6762, section 6.2). The library answers queries,
+and collects the records of a node, which a reflector passes on in several packets.
 """
 
+import asyncio
+import ctypes
 import errno
+import ipaddress
 import socket
 import struct
+import time
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import Any, Final, override
 
+import attrs
 import trio
+from zeroconf import (
+    DNSAddress,
+    DNSOutgoing,
+    DNSPointer,
+    DNSQuestionType,
+    DNSRecord,
+    EventLoopBlocked,
+    RecordUpdate,
+    RecordUpdateListener,
+    ServiceInfo,
+    Zeroconf,
+)
 
-from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
+from gossipfl.common.systems import IS_LINUX
 from gossipfl.common.systems.forks import postponing_forks, withhold
-from gossipfl.transports.interfaces import Interface
+from gossipfl.transports.discovery import Announcement, Pay, Sighting
+from gossipfl.transports.interfaces import Interface, interfaces, own_addresses, version_of
+from gossipfl.transports.mdns_records import (
+    SERVICE,
+    host_name,
+    instance_of,
+    probe_of,
+    query_of,
+    service_name,
+    service_of,
+    sighting_of,
+)
 
-GROUPS: Final = {4: "224.0.0.251", 6: "ff02::fb"}
 PORT: Final = 5353
 HEADER_BYTES: Final = {4: 28, 6: 48}  # of IP and UDP, by the IP version
-MESSAGE_MAX: Final = 9000  # RFC 6762, section 17
 TAKEN: Final = f"UDP port {PORT} is taken by a program that does not share it"
-_HOPS: Final = 255  # RFC 6762, section 11
-# Without this option, a socket on Linux also gets packets of groups that other programs have
-# joined on other interfaces.
-_IP_MULTICAST_ALL = 49
-# So that an error which lasts does not occupy the processor.
-_AFTER_ERROR_S: Final = 0.05
+# Responses: the mean interval, and the seconds whose responses can be sent at once.
+_RESPONSES_APART_S: Final = 0.2
+_BURST_S: Final = 1.0
+# Nodes whose missing records are requested at the same time, and the milliseconds for each.
+_INCOMPLETE_MAX: Final = 8
+_REQUEST_MS: Final = 3000
+# Sightings that wait for trio. Further ones are lost, as packets can be.
+_WAITING_MAX: Final = 1024
+_SO_ATTACH_FILTER: Final = 26
 
 
-class MdnsPort:
-    """The socket for one interface and IP version.
+@attrs.frozen(eq=False)
+class _Descriptor:
+    """Stands for a socket in `withhold`, because asyncio's allow no weak references."""
 
-    version: 4 or 6. fault: why packets cannot be sent now; empty if they can.
-    hears_itself: our own packets have come back. So neither this device nor its firewall blocks
-        them.
+    fileno: Callable[[], int]
+
+
+class _MeteredZeroconf(Zeroconf):
+    """Sends only the packets that `pay` permits, and limits the rate of responses."""
+
+    def __init__(self, interface: str | int, pay: Pay) -> None:
+        self._pay = pay
+        # For unicast and for multicast, so that a flood of one kind leaves room for the other.
+        self._response_due_s = {True: 0.0, False: 0.0}
+        super().__init__([interface], use_asyncio=False)
+
+    @override
+    def async_send(
+        self, out: DNSOutgoing, addr: str | None = None, *args: Any, **kwargs: Any
+    ) -> None:
+        if addr is not None and ipaddress.ip_address(addr).is_global:
+            return  # the source of a query can be forged
+        if out.is_response() and not self._may_respond(is_unicast=addr is not None):
+            return
+        if all(self._pay(len(packet), out.is_query()) for packet in out.packets()):
+            super().async_send(out, addr, *args, **kwargs)
+
+    def _may_respond(self, *, is_unicast: bool) -> bool:
+        now_s = time.monotonic()
+        due_s = self._response_due_s[is_unicast]
+        if now_s < due_s:
+            return False
+        self._response_due_s[is_unicast] = max(due_s, now_s - _BURST_S) + _RESPONSES_APART_S
+        return True
+
+
+class MdnsPort(RecordUpdateListener):
+    """Announces this node on one interface, with IP `version` 4 or 6, and receives other nodes.
+
+    sightings: each valid announcement and goodbye, also those of other clusters.
+    hears_itself: our own packets have come back, so neither this device nor its firewall blocks
+        them. It is also set if a packet could not be paid, whose absence would look like that.
     hears_others: other devices on the network use mDNS too.
     """
 
     def __init__(
-        self, interface: Interface, version: int, own: frozenset[str] = frozenset()
+        self,
+        interface: Interface,
+        version: int,
+        ours: Announcement,
+        hosts: Sequence[str] = (),
+        pay: Pay | None = None,
     ) -> None:
-        """own: all addresses of this device, because it can have two interfaces on one network.
+        """hosts: addresses to announce. If there are none, the node only searches.
 
         Raises OSError if multicast is not available.
         """
         self.interface = interface
         self.version = version
-        self._own = own | {each.partition("%")[0] for each in interface.addresses}
-        self.fault = ""
         self.hears_itself = False
         self.hears_others = False
-        family = socket.AF_INET if version == 4 else socket.AF_INET6
+        self._instance = ours.instance
+        self._service = service_of(ours, hosts) if hosts else None
+        self._pay = pay
+        self._own = {ipaddress.ip_address(x.partition("%")[0]).packed for x in own_addresses()}
+        self._token = trio.lowlevel.current_trio_token()
+        self._found, self.sightings = trio.open_memory_channel[Sighting](_WAITING_MAX)
+        self._arrived: list[DNSRecord] = []
+        self._requests: dict[str, asyncio.Task[bool]] = {}
+        self._zeroconf = self._open()
+        assert self._zeroconf.loop is not None
+        self._call_soon = self._zeroconf.loop.call_soon_threadsafe
+        self._zeroconf.add_listener(self, None)
+        if self._service is not None:
+            # Not `register_service`, which probes for a name that is random, and announces in
+            # a burst that one disturbance of a Wi-Fi can lose.
+            self._call_soon(self._zeroconf.registry.async_add, self._service)
+
+    def _open(self) -> Zeroconf:
+        # Several interfaces can have the same link-local IPv6 address.
+        chosen = self.interface.addresses[0] if self.version == 4 else self.interface.index
         with postponing_forks():
-            self._socket = withhold(socket.socket(family, socket.SOCK_DGRAM))
-        try:
-            self._socket.setblocking(False)
-            # All mDNS programs of a device share the port.
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            if not IS_LINUX and not IS_WINDOWS:
-                # Not on Linux, which would distribute packets over our sockets regardless of their
-                # interfaces. Windows has no such option, and needs none.
-                self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            if version == 4:
-                self._join_ipv4()
-            else:
-                self._join_ipv6()
-        except OSError:
-            self._socket.close()
-            raise
-
-    def _join_ipv4(self) -> None:
-        group = socket.inet_aton(GROUPS[4])
-        # This is also the source address. On loopback, the system would choose that of another
-        # interface.
-        host = socket.inet_aton(next(each for each in self.interface.addresses if ":" not in each))
-        place = group + host
-        if IS_LINUX:  # two interfaces can have the same address
-            place += struct.pack("=i", self.interface.index)
-            self._socket.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)
-        leaves_by = place if IS_LINUX else host
-        self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, place)
-        self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, leaves_by)
-        self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, _HOPS)
-        self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, 1)
-        # Bind to the group's address, so that unicast responses for other programs are not received
-        # here.
-        self._socket.bind((GROUPS[4] if IS_LINUX else "", PORT))
-
-    def _join_ipv6(self) -> None:
-        index = self.interface.index
-        place = socket.inet_pton(socket.AF_INET6, GROUPS[6]) + struct.pack("@I", index)
-        self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, place)
-        self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
-        self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _HOPS)
-        self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 1)
-        # The group is link-local, so Linux also binds the socket to the interface. That makes
-        # IPV6_MULTICAST_ALL unnecessary, which Linux lacks before 4.20.
-        self._socket.bind((GROUPS[6] if IS_LINUX else "", PORT, 0, index))
-
-    def send(self, packet: bytes) -> None:
-        """Send a packet to all devices on the network. If this fails, `fault` gives the reason."""
-        address = (
-            (GROUPS[4], PORT) if self.version == 4 else (GROUPS[6], PORT, 0, self.interface.index)
-        )
-        try:
-            self._socket.sendto(packet, address)
-            self.fault = ""
-        except OSError as error:
-            self.fault = describe(error)
-
-    def reply(self, packet: bytes, host: str, port: int) -> None:
-        """Send a packet to one program. It is lost if that fails."""
-        address = (host, port) if self.version == 4 else (host, port, 0, self.interface.index)
-        with suppress(OSError):
-            self._socket.sendto(packet, address)
-
-    async def receive(self) -> tuple[bytes, str, int]:
-        """Wait for the next packet. Returns it with its source address and port. Cancelling it
-        loses nothing.
-        """
-        while True:
-            await trio.lowlevel.wait_readable(self._socket)
             try:
-                packet, source = self._socket.recvfrom(MESSAGE_MAX + 1)
-            except BlockingIOError:
-                continue
-            except OSError:
-                # Windows reports a packet that is too long, and a reply that found a closed port.
-                # If the interface has disappeared, `MdnsDiscovery` closes this socket.
-                await trio.sleep(_AFTER_ERROR_S)
-                continue
-            host = str(source[0]).partition("%")[0]
-            self.hears_itself |= host in self._own
-            self.hears_others |= host not in self._own
-            return packet, host, int(source[1])
+                zeroconf = _MeteredZeroconf(chosen, self._pay_from_thread)
+            except RuntimeError as error:  # the interface has disappeared
+                raise OSError(str(error)) from error
+            sockets = [reader.sock for reader in zeroconf.engine.readers]
+            self._withheld = [withhold(_Descriptor(each.fileno)) for each in sockets]
+        try:
+            if not zeroconf.engine.senders:
+                raise OSError("multicast is not available")
+            if IS_LINUX:
+                for each in sockets:
+                    _confine(each, self.interface.index, self.version)
+        except OSError:
+            zeroconf.close()
+            raise
+        return zeroconf
 
-    def close(self) -> None:
-        """Close the socket. It can be closed already."""
-        trio.lowlevel.notify_closing(self._socket)
-        self._socket.close()
+    def announce(self) -> None:
+        """Send this node's records, or a probe if it only searches."""
+        if self._service is None:
+            self._zeroconf.send(probe_of(self._instance))
+        else:
+            self._zeroconf.send(self._zeroconf.generate_service_broadcast(self._service, None))
+
+    def ask(self, known: Mapping[str, int]) -> None:
+        self._zeroconf.send(query_of(known))
+
+    async def close(self, *, says_goodbye: bool = False) -> None:
+        """End the library's thread, even if the caller is cancelled."""
+        self._call_soon(self._withdraw, says_goodbye)
+        with trio.CancelScope(shield=True), suppress(EventLoopBlocked):
+            await trio.to_thread.run_sync(self._zeroconf.close)
+
+    # The remaining methods run in the library's thread.
+
+    def _withdraw(self, says_goodbye: bool) -> None:
+        """Otherwise `Zeroconf.close` always says goodbye, and repeats it for a quarter second."""
+        goodbye = self._zeroconf.generate_unregister_all_services()
+        if goodbye is not None and says_goodbye:
+            self._zeroconf.async_send(goodbye)
+
+    def _pay_from_thread(self, size: int, is_query: bool) -> bool:
+        if self._pay is None:
+            return True
+        size += HEADER_BYTES[self.version]
+        is_paid = trio.from_thread.run_sync(self._pay, size, is_query, trio_token=self._token)
+        self.hears_itself |= not is_paid
+        return is_paid
+
+    @override
+    def async_update_records(self, zc: Zeroconf, now: float, records: list[RecordUpdate]) -> None:
+        """The library calls this before the records are in its cache."""
+        # A record that only leaves the cache is reported as its own update.
+        self._arrived += [update.new for update in records if update.new is not update.old]
+
+    @override
+    def async_update_records_complete(self) -> None:
+        arrived, self._arrived = self._arrived, []
+        announced = set()
+        for record in arrived:
+            instance = instance_of(record)
+            self.hears_itself |= record.name.startswith(self._instance)
+            self.hears_others |= isinstance(record, DNSAddress) and record.address not in self._own
+            if instance is None:  # the cache would keep 10,000 of them, of up to 9 kB each
+                self._discard(record)
+            elif record.ttl:
+                announced.add(instance)
+            elif isinstance(record, DNSPointer):
+                self._report(Sighting(instance, (), "", 0, present=False))
+        for instance in sorted(announced - {self._instance}):
+            self._resolve(instance)
+
+    def _discard(self, record: DNSRecord) -> None:
+        if self._zeroconf.cache.get(record) is not None:
+            self._zeroconf.cache.async_remove_records([record])
+
+    def _resolve(self, instance: str) -> None:
+        """Report a node whose records are complete, or request those that are missing."""
+        # The cache gives replaced addresses one more second, anew with each announcement.
+        for address in self._zeroconf.cache.entries_with_name(host_name(instance)):
+            if address.ttl == 1:
+                self._discard(address)
+        service = ServiceInfo(SERVICE, service_name(instance))
+        if service.load_from_cache(self._zeroconf):
+            if sighting := sighting_of(instance, service, self.interface.zone):
+                self._report(sighting)
+        elif instance not in self._requests and len(self._requests) < _INCOMPLETE_MAX:
+            # By multicast, because a unicast response reaches only one of a device's programs.
+            request = service.async_request(self._zeroconf, _REQUEST_MS, DNSQuestionType.QM)
+            self._requests[instance] = asyncio.create_task(request)
+            self._requests[instance].add_done_callback(lambda _: self._requests.pop(instance))
+
+    def _report(self, sighting: Sighting) -> None:
+        with suppress(trio.WouldBlock):
+            trio.from_thread.run_sync(self._found.send_nowait, sighting, trio_token=self._token)
+
+
+def _confine(sock: socket.socket, index: int, version: int) -> None:
+    """Let a socket on Linux receive only the multicast of one interface and IP version.
+
+    The library binds to all addresses, so it would also get unicast from anywhere, and the
+    multicast of other interfaces. A filter (classic BPF) needs no privilege, which SO_BINDTODEVICE
+    does before Linux 5.7.
+    """
+    load = 0x20
+    skip_unless_equal = 0x15
+    accept_bytes = 0x06
+    interface_index = -0x1000 + 8  # SKF_AD_OFF + SKF_AD_IFINDEX
+    ip_header = -0x100000  # SKF_NET_OFF
+    # The offset of the destination, and the first four bytes of 224.0.0.251 or ff02::fb.
+    destination, group = {4: (16, 0xE00000FB), 6: (24, 0xFF020000)}[version]
+    program = [
+        struct.pack("HBBi", load, 0, 0, interface_index),
+        struct.pack("HBBI", skip_unless_equal, 0, 3, index),
+        struct.pack("HBBi", load, 0, 0, ip_header + destination),
+        struct.pack("HBBI", skip_unless_equal, 0, 1, group),
+        struct.pack("HBBI", accept_bytes, 0, 0, 0xFFFF),
+        struct.pack("HBBI", accept_bytes, 0, 0, 0),
+    ]
+    code = ctypes.create_string_buffer(b"".join(program))
+    description = struct.pack("HP", len(program), ctypes.addressof(code))
+    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, description)
 
 
 def describe(error: OSError) -> str:
     """Why mDNS does not work, as a clause."""
     if error.errno == errno.EADDRINUSE:
         return TAKEN
-    if error.errno in (errno.EPERM, errno.EACCES):
-        return f"a firewall of this device blocks UDP port {PORT}"
     return (error.strerror or str(error)).lower()
+
+
+async def wait_for_echo(ports: Sequence[MdnsPort], timeout_s: float) -> bool:
+    """Whether the own packets of one of these ports come back in time."""
+    deadline_s = trio.current_time() + timeout_s
+    while not any(port.hears_itself for port in ports):
+        if trio.current_time() > deadline_s:
+            return False
+        await trio.sleep(0.01)
+    return True
+
+
+async def multicast_fault(host: str, timeout_s: float = 1.0) -> str:
+    """Why multicast does not work on the interface with this address; empty if it works."""
+    found = [each for each in interfaces() if host in each.addresses]
+    if not found:
+        return f"{host}: no interface of this device has this address"
+    try:
+        port = MdnsPort(found[0], version_of(host), Announcement(port=PORT, cluster_tag="0"))
+    except OSError as error:
+        return f"{host}: {describe(error)}"
+    try:
+        port.announce()
+        if await wait_for_echo([port], timeout_s):
+            return ""
+    finally:
+        await port.close()
+    return f"{host}: packets to UDP port {PORT} do not come back within {timeout_s:g} s"

@@ -48,9 +48,10 @@ def test_a_running_node_shows_no_secret(start, tmp_path):
         try:
             assert any(b"node.ready" in line for line in node.stdout)
             shown = psutil.Process(node.pid).cmdline()
+            assert psutil.Process(node.pid).name().lower().startswith("python")
         finally:
             node.kill()
-    assert shown == [*command, "--alarm-url", "*" * len(secret)]
+    assert " ".join(shown).strip() == " ".join([*command, "--alarm-url", "*" * len(secret)])
 
 
 def test_a_service_gets_its_secrets_as_arguments_and_passes_them_to_no_child(monkeypatch):

@@ -26,6 +26,7 @@ from gossipfl.node.device import Device
 from gossipfl.runtime.environment import run_inline
 from gossipfl.sources.live.drivers import open_driver
 from gossipfl.sources.live.listener import Listener
+from gossipfl.transports.discovery import Announcement
 from gossipfl.transports.interfaces import Interface
 from gossipfl.transports.mdns_port import MdnsPort
 from tests.equipment.mosquitto import free_port
@@ -220,13 +221,13 @@ def test_a_child_holds_no_port_connection_or_lock(state):
 async def test_a_child_holds_no_port_of_mdns():
     others = network_sockets(os.getpid())
     loopback = Interface(name="lo", index=socket.if_nametoindex("lo"), addresses=("127.0.0.1",))
-    port = MdnsPort(loopback, 4)
+    port = MdnsPort(loopback, 4, Announcement(port=7411, cluster_tag="ab"))
     try:
         assert network_sockets(os.getpid()) > others
         with forked() as (child, _):
             assert network_sockets(child) == others
     finally:
-        port.close()
+        await port.close()
 
 
 @pytest.mark.parametrize("address", ["mqtt://{}", "modbus://{}", "opc.tcp://{}"])

@@ -26,7 +26,7 @@ from gossipfl.lab.swarm.swarm import Swarm, from_files
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.runtime.state.opening import open_store
 from gossipfl.runtime.state.saved import Saved
-from gossipfl.transports.multicast import multicast_fault
+from gossipfl.transports.mdns_port import multicast_fault
 
 PATIENCE_S: Final = 120.0
 FAST: Final = ("--interval-s", "0.05", "--checkpoint-interval-s", "0.5", "--settle-s", "0.2")

@@ -14,10 +14,9 @@ from gossipfl.errors import Unreachable
 from gossipfl.runtime.budget.daily_limit import DailyLimit
 from gossipfl.runtime.observer import Observer
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
-from gossipfl.transports.mdns_records import ask
 from gossipfl.transports.memory import MemoryNetwork
 from gossipfl.transports.tcp import TcpTransport
-from tests.transports.test_mdns_responder import running_responder
+from tests.transports.test_mdns_search import searching
 
 LIMIT = 100_000
 linux = pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_INFO and socket filters")
@@ -81,14 +80,22 @@ async def test_the_repeated_packets_of_a_dial_that_times_out_count(autojump_cloc
 async def test_mdns_searches_and_answers_all_day(autojump_clock, tmp_path, is_asked):
     budget = start(tmp_path, None).budget
     budget.open()
-    async with running_responder(budget.pay_discovery) as (_, port, _):
+    sent: list[tuple[float, int]] = []
+
+    def pay(size: int, is_query: bool) -> bool:
+        is_paid = budget.pay_discovery(size, is_query)
+        if is_paid:
+            sent.append((trio.current_time(), size))
+        return is_paid
+
+    async with searching(pay):
         for _ in range(24 * 60):
             await trio.sleep(60)
             if is_asked:
-                port.hear(ask([]))
+                pay(190, False)  # an answer
     part_s = DAY_S / 6
     for part in range(6):
-        sizes = [len(x) + 28 for at_s, x in port.sent if (at_s - 60) // part_s == part]
+        sizes = [size for at_s, size in sent if (at_s - 60) // part_s == part]
         assert 0 < sum(sizes) < LIMIT / 6 / 8
 
 

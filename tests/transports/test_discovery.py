@@ -1,6 +1,6 @@
 """The multicast test of `gossipfl doctor`."""
 
-from gossipfl.transports.multicast import multicast_fault
+from gossipfl.transports.mdns_port import multicast_fault
 
 
 async def test_multicast_on_a_missing_interface_is_explained() -> None:

@@ -2,23 +2,31 @@
 
 import secrets
 import socket
-from collections.abc import Callable
+import tracemalloc
+from collections.abc import Callable, Iterator
 
 import attrs
 import pytest
 import trio
-from zeroconf import IPVersion, ServiceInfo, Zeroconf
+from zeroconf import DNSIncoming, DNSOutgoing, DNSRecord, DNSText, IPVersion, ServiceInfo, Zeroconf
 
 from gossipfl.errors import ConfigError
 from gossipfl.transports.discovery import Announcement, DiscoveryUnavailable, Sighting
 from gossipfl.transports.interfaces import Interface
 from gossipfl.transports.mdns import MdnsDiscovery
-from gossipfl.transports.mdns_port import GROUPS, PORT
-from gossipfl.transports.mdns_records import SERVICE
-from gossipfl.transports.multicast import multicast_fault
+from gossipfl.transports.mdns_port import PORT, multicast_fault
+from gossipfl.transports.mdns_records import SERVICE, query_of
 from tests.chance import system_bytes
 
 LOOPBACK = ["127.0.0.1"]
+GROUP = "224.0.0.251"
+# Written by release 0.12 for the cluster ab12, with port 7411 on 192.168.1.20 and fd00::2.
+RELEASED = bytes.fromhex(
+    "000084000000000500000000095f676f73736970666c045f746370056c6f63616c00000c0001000011940013"
+    "1030313233343536373839616263646566c00cc02c00218001000000780019000000001cf310303132333435"
+    "36373839616263646566c01bc02c0010800100001194000b03763d3106633d61623132c05100018001000000"
+    "780004c0a80114c051001c8001000000780010fd000000000000000000000000000002"
+)
 
 
 class Watch:
@@ -127,7 +135,7 @@ def _announce_hostile_records(tag: str) -> Zeroconf:
                 addresses=[socket.inet_aton(host) for host in record["hosts"]],
                 port=record["port"],
                 properties=record["txt"],
-                server=f"{secrets.token_hex(8)}.local.",
+                server=f"{record['instance']}.local.",
             ),
             cooperating_responders=True,
         )
@@ -141,9 +149,9 @@ async def test_packets_contain_no_names(tag: str, nursery) -> None:
         with trio.socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            membership = socket.inet_aton(GROUPS[4]) + socket.inet_aton("127.0.0.1")
+            membership = socket.inet_aton(GROUP) + socket.inet_aton("127.0.0.1")
             sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
-            await sock.bind((GROUPS[4], PORT))
+            await sock.bind((GROUP, PORT))
             task_status.started()
             while True:
                 packets.append(await sock.recv(9000))
@@ -206,18 +214,72 @@ def test_interfaces_are_named_by_their_addresses() -> None:
             MdnsDiscovery([interface])
 
 
-async def test_an_error_of_receiving_does_not_end_the_discovery(tag: str, nursery, monkeypatch):
-    """Windows reports there that an earlier reply has found a closed port."""
-    errors = [ConnectionResetError(), OSError("the packet is too long")]
-    receive = socket.socket.recvfrom
+@pytest.fixture
+def program() -> Iterator[socket.socket]:
+    """The socket of another program, which sends to the group on loopback."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton("127.0.0.1"))
+        sock.setblocking(False)
+        yield sock
 
-    def fail_at_first(self: socket.socket, size: int):
-        if errors:
-            raise errors.pop()
-        return receive(self, size)
 
-    monkeypatch.setattr(socket.socket, "recvfrom", fail_at_first)
-    first, second = Watch(7001, tag), Watch(7002, tag)
-    await start(nursery, first, second)
-    await until(lambda: first.sees(second))
-    assert not errors
+def response(*records: DNSRecord) -> bytes:
+    message = DNSOutgoing(0x8400)
+    for record in records:
+        message.add_answer_at_time(record, 0)
+    return message.packets()[0]
+
+
+@pytest.mark.parametrize("is_reflected", [False, True])
+async def test_a_node_of_an_earlier_release_is_found(tag, nursery, program, is_reflected) -> None:
+    """A reflector passes its records on in several packets."""
+    ours = Watch(7001, "ab12")
+    await start(nursery, ours)
+    parts = [response(record) for record in DNSIncoming(RELEASED).answers()]
+    for packet in [b"", RELEASED[:50], *(parts if is_reflected else [RELEASED])]:
+        program.sendto(packet, (GROUP, PORT))
+    expected = ("192.168.1.20:7411", "[fd00::2]:7411")
+    await until(lambda: expected in [sighting.addresses for sighting in ours.seen])
+
+
+async def test_each_packet_is_paid_or_stays_unsent(tag: str, nursery) -> None:
+    asked: list[tuple[int, bool]] = []
+    discovery = MdnsDiscovery(LOOPBACK)
+    discovery.pay = lambda size, is_query: bool(asked.append((size, is_query)))
+    poor, other = Watch(7001, tag), Watch(7002, tag)
+    await start(nursery, other)
+    poor.instance = await nursery.start(poor.run, discovery)
+    await until(lambda: poor.sees(other) and len(asked) >= 4)
+    assert {is_query for _, is_query in asked} == {True, False}
+    assert all(60 < size < 400 for size, _ in asked)
+    assert not other.sees(poor)
+
+
+@pytest.mark.long
+async def test_a_noisy_network_fills_no_memory(tag: str, nursery, program) -> None:
+    ours, friend = Watch(7001, tag), Watch(7002, tag)
+    await start(nursery, ours)
+    tracemalloc.start()
+    for number in range(2000):
+        name = f"{number:016x}.{SERVICE}" if number % 2 else f"printer{number}._ipp._tcp.local."
+        program.sendto(response(DNSText(name, 16, 1, 4500, bytes(8000))), (GROUP, PORT))
+        await trio.sleep(0.001)
+    kept, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert kept < 2_000_000
+    await start(nursery, friend)
+    await until(lambda: ours.sees(friend))
+
+
+async def test_a_flood_of_queries_gets_few_responses(tag: str, nursery, program) -> None:
+    paid: list[bool] = []
+    discovery = MdnsDiscovery(LOOPBACK)
+    discovery.pay = lambda size, is_query: not paid.append(is_query)
+    began_s = trio.current_time()
+    await nursery.start(Watch(7001, tag).run, discovery)
+    (query,) = query_of({}).packets()
+    for number in range(200):
+        program.sendto(number.to_bytes(2) + query[2:], (GROUP, PORT))
+        await trio.sleep(0.001)
+    await trio.lowlevel.wait_readable(program)
+    assert paid.count(False) <= 2 * (6 + 5 * (trio.current_time() - began_s))

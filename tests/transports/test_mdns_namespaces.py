@@ -35,41 +35,50 @@ except* DiscoveryUnavailable as group:
 
 RESOLVER = """
 import socket
-from gossipfl.transports.mdns_assembly import Assembly
-from gossipfl.transports.mdns_records import ask, read
+from zeroconf import DNSAddress, DNSIncoming
+from gossipfl.transports.mdns_records import query_of
 
 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as resolver:
     resolver.settimeout(0.5)
     while True:
-        resolver.sendto(ask(), ("224.0.0.251", 5353))
+        resolver.sendto(query_of({}).packets()[0], ("224.0.0.251", 5353))
         try:
             packet, source = resolver.recvfrom(9000)
             break
         except TimeoutError:
             pass
-print(*source, *Assembly().take(read(packet), "eth0", 0.0)[0].addresses)
+records = [each for each in DNSIncoming(packet).answers() if isinstance(each, DNSAddress)]
+print(*source, *(socket.inet_ntoa(each.address) for each in records if len(each.address) == 4))
 """
 
-# Sends a packet on each of two interfaces, and prints the first one that each has received.
+# Announces a node on each of two interfaces, and prints the first one that each has received.
 OLD_LINUX = """
-import errno, socket, trio
-from gossipfl.transports.interfaces import Interface
+import errno, os, socket, sys, trio
+from gossipfl.transports.discovery import Announcement
+from gossipfl.transports.interfaces import interfaces
 from gossipfl.transports.mdns_port import MdnsPort
 
 def set_option(self, level, option, value, original=socket.socket.setsockopt):
     if (level, option) == (socket.IPPROTO_IPV6, 29):  # IPV6_MULTICAST_ALL came with Linux 4.20
         raise OSError(errno.ENOPROTOOPT, "Protocol not available")
+    if (level, option) == (socket.SOL_SOCKET, socket.SO_BINDTODEVICE):  # for root only until 5.7
+        raise OSError(errno.EPERM, "Operation not permitted")
     original(self, level, option, value)
 
-def open_port(name):
-    return MdnsPort(Interface(name=name, index=socket.if_nametoindex(name), addresses=()), 6)
+def open_port(name, *hosts):
+    (interface,) = [each for each in interfaces() if each.name == name]
+    return MdnsPort(interface, int(sys.argv[1]), Announcement(port=1, cluster_tag="ab"), hosts)
 
 async def main():
-    inner, outer = open_port("docker0"), open_port("eth0")
-    inner.send(b"inner")
-    outer.send(b"outer")
-    for port in (inner, outer):
-        print((await port.receive())[0].decode())
+    await open_port("eth0").close()  # another user may be unable to read the modules
+    os.setuid(65534)
+    listeners = open_port("docker0"), open_port("eth0")
+    senders = open_port("docker0", "172.17.0.1"), open_port("eth0", "10.123.0.1")
+    for sender, listener in zip(senders, listeners):
+        sender.announce()
+        print(*(await listener.sightings.receive()).addresses)
+    for port in senders + listeners:
+        await port.close()
 
 socket.socket.setsockopt = set_option
 trio.run(main)
@@ -183,13 +192,14 @@ async def test_hosts_find_each_other_without_ipv4(hosts: list[str]) -> None:
 
 
 @pytest.mark.long
-async def test_ipv6_keeps_interfaces_apart_also_on_an_old_linux(hosts: list[str]) -> None:
+@pytest.mark.parametrize("version", ["4", "6"])
+async def test_interfaces_stay_apart_without_root_on_an_old_linux(hosts, version) -> None:
     with trio.fail_after(120):
         for interface in ("eth0", "docker0"):
             await confirmed(hosts[0], interface)
-        command = ["ip", "netns", "exec", hosts[0], sys.executable, "-c", OLD_LINUX]
+        command = ["ip", "netns", "exec", hosts[0], sys.executable, "-c", OLD_LINUX, version]
         done = await trio.run_process(command, capture_stdout=True)
-    assert done.stdout.split() == [b"inner", b"outer"]
+    assert done.stdout.split() == [b"172.17.0.1:1", b"10.123.0.1:1"]
 
 
 async def test_a_host_without_a_network_gets_an_explanation(hosts: list[str]) -> None:
@@ -204,4 +214,4 @@ async def test_a_resolver_on_another_port_gets_a_unicast_response(hosts: list[st
         async with node_on(hosts[0]):
             command = ["ip", "netns", "exec", hosts[1], sys.executable, "-c", RESOLVER]
             done = await trio.run_process(command, capture_stdout=True)
-    assert done.stdout.split()[:3] == [b"10.123.0.1", b"5353", b"10.123.0.1:7400"]
+    assert done.stdout.split() == [b"10.123.0.1", b"5353", b"10.123.0.1"]

@@ -3,13 +3,10 @@
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from zeroconf import DNSText, ServiceInfo
 
 from gossipfl.transports.discovery import Announcement, Sighting
-from gossipfl.transports.mdns_records import (
-    instance_of,
-    service_name,
-    sighting_of,
-)
+from gossipfl.transports.mdns_records import SERVICE, instance_of, service_name, sighting_of
 
 INSTANCE = "0123456789abcdef"
 NAME = service_name(INSTANCE)
@@ -17,9 +14,23 @@ TXT = b"\x03v=1\x06c=ab12"
 HOSTS = ["10.0.0.2", "fd00::2"]
 
 
+def read(hosts: list[str], port: int | None, txt: bytes) -> Sighting | None:
+    service = ServiceInfo(SERVICE, NAME, port, properties=txt, parsed_addresses=hosts)
+    return sighting_of(INSTANCE, service, "eth0")
+
+
+def test_link_local_addresses_get_the_zone_of_their_interface() -> None:
+    assert read(["fe80::2"], 7400, TXT).addresses == ("[fe80::2%eth0]:7400",)
+
+
+def test_a_long_text_belongs_to_no_node() -> None:
+    assert instance_of(DNSText(NAME, 16, 1, 120, TXT)) == INSTANCE
+    assert instance_of(DNSText(NAME, 16, 1, 120, TXT + b"\x01x" * 40)) is None
+
+
 def test_a_node_is_read_from_its_records() -> None:
     expected = Sighting(INSTANCE, ("10.0.0.2:7400", "[fd00::2]:7400"), "ab12", 1, True)
-    assert sighting_of(NAME, HOSTS, 7400, TXT) == expected
+    assert read(HOSTS, 7400, TXT) == expected
 
 
 @pytest.mark.parametrize(
@@ -35,13 +46,12 @@ def test_a_node_is_read_from_its_records() -> None:
     ],
 )
 def test_other_names_contain_no_instance(name: str) -> None:
-    assert instance_of(name) is None
-    assert sighting_of(name, HOSTS, 7400, TXT) is None
+    assert instance_of(DNSText(name, 16, 1, 120, TXT)) is None
 
 
-@pytest.mark.parametrize("port", [None, -1, 0, 65536])
+@pytest.mark.parametrize("port", [None, 0])
 def test_ports_out_of_range(port: int | None) -> None:
-    assert sighting_of(NAME, HOSTS, port, TXT) is None
+    assert read(HOSTS, port, TXT) is None
 
 
 @pytest.mark.parametrize(
@@ -55,16 +65,14 @@ def test_ports_out_of_range(port: int | None) -> None:
         b"\x03v=1\x06c=AB12",
         b"\x03v=1\x02c=",
         b"\x03v=1\x23c=" + b"a" * 33,
-        b"\x03v=1\x07c=ab12",
-        TXT + b"\x01x" * 40,
     ],
 )
 def test_invalid_txt_records_are_refused(txt: bytes) -> None:
-    assert sighting_of(NAME, HOSTS, 7400, txt) is None
+    assert read(HOSTS, 7400, txt) is None
 
 
 def test_unknown_keys_are_ignored() -> None:
-    sighting = sighting_of(NAME, HOSTS, 7400, b"\x05x=new" + TXT + b"\x03v=2")
+    sighting = read(HOSTS, 7400, b"\x05x=new" + TXT + b"\x03v=2")
     assert sighting is not None
     assert sighting.version == 1, "the first one counts"
 
@@ -73,27 +81,20 @@ def test_unknown_keys_are_ignored() -> None:
     ("hosts", "count"),
     [
         ([], None),
-        (["224.0.0.1", "0.0.0.0", "255.255.255.255", "::", "ff02::1", "name.example", ""], None),
+        (["224.0.0.1", "0.0.0.0", "255.255.255.255", "::", "ff02::1"], None),
         (["224.0.0.1", "10.0.0.2"], 1),
         ([f"10.0.0.{i}" for i in range(8)], 8),
         ([f"10.0.0.{i}" for i in range(9)], None),
     ],
 )
 def test_invalid_or_too_many_addresses_are_refused(hosts: list[str], count: int | None) -> None:
-    sighting = sighting_of(NAME, hosts, 7400, TXT)
+    sighting = read(hosts, 7400, TXT)
     assert (len(sighting.addresses) if sighting else None) == count
 
 
-@given(
-    st.text(max_size=80) | st.just(NAME),
-    st.lists(st.text(max_size=40) | st.ip_addresses().map(str), max_size=12),
-    st.none() | st.integers(-(2**17), 2**17),
-    st.binary(max_size=100) | st.just(TXT),
-)
-def test_any_record_is_read_or_refused(
-    name: str, hosts: list[str], port: int | None, txt: bytes
-) -> None:
-    sighting = sighting_of(name, hosts, port, txt)
+@given(st.lists(st.ip_addresses().map(str), max_size=12), st.binary(max_size=100) | st.just(TXT))
+def test_any_record_is_read_or_refused(hosts: list[str], txt: bytes) -> None:
+    sighting = read(hosts, 7400, txt)
     assert sighting is None or 1 <= len(sighting.addresses) <= 8
 
 

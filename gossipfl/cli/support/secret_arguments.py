@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 from urllib.parse import quote, unquote
 
+from gossipfl.common.systems import IS_WINDOWS
+
 # A service gets its secret arguments in this variable, because all users can read its unit.
 VARIABLE: Final = "GOSSIPFL_SECRET_ARGUMENTS"
 # Arguments are hidden before the slow imports and the parsing, so their text has to decide.
@@ -24,13 +26,21 @@ def protect_arguments() -> None:
     """Hide the secrets of `sys.argv` from other users, and add those of a service to it."""
     arguments = sys.argv[1:]
     shown = [*mask_secrets(arguments)]
-    if shown != [*map(os.fsencode, arguments)]:
-        from gossipfl.common.systems.command_line import overwrite_arguments
-
-        overwrite_arguments(shown)
+    # Windows shows arguments only to their user and to administrators.
+    if shown != [*map(os.fsencode, arguments)] and not IS_WINDOWS:
+        _show_arguments(shown)
     # Removed, so that no child process inherits it.
     for word in os.environ.pop(VARIABLE, "").split():
         sys.argv.append(unquote(word, errors="surrogateescape"))
+
+
+def _show_arguments(shown: Sequence[bytes]) -> None:
+    import setproctitle
+
+    interpreter = map(os.fsencode, sys.orig_argv[: -len(shown)])
+    name = setproctitle.getthreadtitle()
+    setproctitle.setproctitle(b" ".join([*interpreter, *shown]).decode(errors="replace"))
+    setproctitle.setthreadtitle(name)  # the title has replaced it, but `pgrep` looks for it
 
 
 def mask_secrets(arguments: Sequence[str]) -> Iterator[bytes]:

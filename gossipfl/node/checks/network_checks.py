@@ -10,8 +10,7 @@ from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.node.checks.finding import Finding
 from gossipfl.transports.interfaces import interfaces, outward_interfaces, version_of
-from gossipfl.transports.mdns_port import TAKEN
-from gossipfl.transports.multicast import multicast_fault
+from gossipfl.transports.mdns_port import TAKEN, multicast_fault
 from gossipfl.transports.tcp import TcpTransport
 from gossipfl.transports.web.transport import WebTransport
 

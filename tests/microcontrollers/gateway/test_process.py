@@ -22,7 +22,7 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.microcontrollers.header import facts_of
 from gossipfl.microcontrollers.library import PORTS
 from gossipfl.microcontrollers.samples import write_rows
-from gossipfl.transports.multicast import multicast_fault
+from gossipfl.transports.mdns_port import multicast_fault
 from tests.equipment.mosquitto import free_port
 from tests.equipment.window_board import model_for
 from tests.firmware.library import COMPILER, NO_COMPILER
