@@ -35,6 +35,7 @@ from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.transports.discovery import Announcement, Pay, Sighting
 from gossipfl.transports.interfaces import Interface, interfaces, own_addresses, version_of
 from gossipfl.transports.mdns_records import (
+    POINTER_TTL_S,
     SERVICE,
     host_name,
     instance_of,
@@ -166,6 +167,9 @@ class MdnsPort(RecordUpdateListener):
             self._zeroconf.send(self._zeroconf.generate_service_broadcast(self._service, None))
 
     def ask(self, known: Mapping[str, int]) -> None:
+        """Query all nodes but the known ones; see `query_of`."""
+        if self._service is not None:  # otherwise the library would answer its own query
+            known = {**known, self._instance: POINTER_TTL_S}
         self._zeroconf.send(query_of(known))
 
     async def close(self, *, says_goodbye: bool = False) -> None:

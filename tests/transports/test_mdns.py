@@ -283,3 +283,13 @@ async def test_a_flood_of_queries_gets_few_responses(tag: str, nursery, program)
         await trio.sleep(0.001)
     await trio.lowlevel.wait_readable(program)
     assert paid.count(False) <= 2 * (6 + 5 * (trio.current_time() - began_s))
+
+
+@pytest.mark.long
+async def test_a_node_does_not_answer_its_own_queries(tag: str, nursery) -> None:
+    paid: list[bool] = []
+    discovery = MdnsDiscovery(LOOPBACK)
+    discovery.pay = lambda size, is_query: not paid.append(is_query)
+    await nursery.start(Watch(7001, tag).run, discovery)
+    await until(lambda: paid.count(True) == 3)
+    assert paid == [False, True] * 3
