@@ -6,16 +6,16 @@ from typing import Final, Literal, cast
 
 from attrs import evolve
 
-from gossipfl.answers.trained import TRAINED_BYTES_MAX, TrainedModel, UsableModel
+from gossipfl.answers.trained import NO_POSITIONS, TRAINED_BYTES_MAX, TrainedModel, UsableModel
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.files import read_bytes, write_output
-from gossipfl.common.listing import count_of
+from gossipfl.common.listing import NAMES_MAX, count_of, first_names
 from gossipfl.common.suggestion import find_closest
 from gossipfl.data.preprocessing.arrays import takes_windows
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import is_long
 from gossipfl.data.transforms.picture_inputs import PictureInputs
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, StateError
 from gossipfl.exports.c_names import subtractions
 from gossipfl.exports.c_source import c_header, name_of
 from gossipfl.exports.formats.c_run import run_c
@@ -24,7 +24,6 @@ from gossipfl.exports.formats.numpy_program import MARK, numpy_program
 from gossipfl.exports.formats.onnx_file import onnx_file, run_onnx
 from gossipfl.exports.formats.parts import answers_from, difference, sample_readings, wrapper_of
 from gossipfl.exports.formats.tflite_file import micro_calls, run_tflite, tflite_file
-from gossipfl.exports.positions import gives_shared, with_positions
 from gossipfl.exports.sizes import offer_shared
 from gossipfl.tasks.conflicts import refuse
 
@@ -62,6 +61,7 @@ PROTECTED: Final = (
 )
 UNTRAINED: Final = "the shared model has learnt nothing yet, so the file's answers mean nothing"
 UNPROTECTED: Final = "it is this device's own model: differential privacy does not cover it"
+LOCAL: Final = ".local"
 
 
 def export_model(
@@ -94,9 +94,9 @@ def export_model(
     model = model.folded()
     notes: list[str] = []
     if form != "model":  # which takes arrays of either width
-        if gives_shared(model, path):
+        if _gives_shared(model, path):
             origin = []
-        model, notes = with_positions(model, path)
+        model, notes = _with_positions(model, path)
         model = _with_readable_texts(model)
     lines = _export(model, path, form, name)
     warn(notes)
@@ -242,3 +242,47 @@ def _difference(model: UsableModel, form: Form, largest: float | None, examples:
         return f"not compared with gossipfl's predictions: that needs {needed}"
     unit = " standard deviations" if model.manifest.model().target_scale else ""
     return f"{name} differs from gossipfl by at most {largest:.1e}{unit} on {examples}"
+
+
+def _gives_shared(model: UsableModel, path: Path) -> bool:
+    """Whether only the shared model has the positions, as while a device has a question."""
+    if not (isinstance(model, TrainedModel) and model.is_local) or LOCAL in path.suffixes:
+        return False
+    return model.has_shared and model.cluster_schema is None
+
+
+def _with_positions(model: UsableModel, path: Path) -> tuple[UsableModel, list[str]]:
+    """The model to write, and lines for the user. Raises StateError.
+
+    Firmware passes features and reads outputs by position, in arrays of a fixed size. So a file has
+    the cluster's, unless its name asks for the local ones.
+    """
+    if not (isinstance(model, TrainedModel) and model.is_local):
+        return model, []
+    from gossipfl.answers.local.columns import additions_of  # few models are local
+    from gossipfl.answers.local.narrowing import narrow
+
+    wants_local = LOCAL in path.suffixes
+    local_name = f"{path.stem}{LOCAL}{path.suffix}"
+    if _gives_shared(model, path):
+        note = (
+            "it is the cluster's model, because this device learns alone with other inputs or "
+            f"classes; for this device's answers, export to {local_name}"
+        )
+        return model.as_shared().folded(), [note]
+    base = model.cluster_schema
+    if base is None:
+        if wants_local:
+            return model, []
+        raise StateError(f"{NO_POSITIONS}. For its present order, export to {local_name}")
+    inputs, classes = additions_of(base, model.manifest.schema)
+    if not (inputs or classes):
+        return model, []
+    names = first_names([*inputs, *(f"the class {name}" for name in classes)], NAMES_MAX)
+    if wants_local:
+        return model, [f"unlike the cluster's model, it also has {names}"]
+    note = (
+        f"it has the cluster's inputs and classes, and lacks {names}; for this device's answers, "
+        f"export to {local_name}"
+    )
+    return narrow(model, base), [note]

@@ -1,5 +1,7 @@
 """Settings of the training between two exchanges."""
 
+from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property
 from typing import Final
 
@@ -9,8 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.errors import ConfigError
 from gossipfl.kernels import layout
-from gossipfl.learning.schedules import Schedule, parse_schedule, warmed
-from gossipfl.learning.training_fields import TrainingFields
+from gossipfl.learning.training_fields import SCHEDULE_STEPS_MAX, TrainingFields
 
 # Ridge needs no kernel. It has the settings of SGD, and no state either.
 OPTIMIZERS: dict[str, int] = {
@@ -22,7 +23,16 @@ OPTIMIZERS: dict[str, int] = {
 # A step of ridge needs memory by the square of its batch, and time by the cube.
 RIDGE_BATCH_MAX: Final = 1024
 
+
 Pace = tuple[NDArray[np.float64], float]
+FLOOR: Final = 0.01
+
+_Steps = NDArray[np.int64]
+_Factors = NDArray[np.float64]
+_Schedule = Callable[[_Steps], _Factors]
+"""Number of earlier steps, i64[n] -> factor of the learning rate for the next step, f64[n]."""
+
+ADVICE: Final = "constant, cosine:STEPS, step:STEPS:FACTOR or inverse:STEPS"
 
 
 @attrs.frozen(kw_only=True)
@@ -137,5 +147,68 @@ class TrainingSettings(TrainingFields):
         return row
 
     @cached_property
-    def _schedule(self) -> Schedule:
+    def _schedule(self) -> _Schedule:
         return warmed(parse_schedule(self.schedule), self.warmup_steps)
+
+
+def parse_schedule(text: str) -> _Schedule:
+    """The schedule for "constant", "cosine:STEPS", "step:STEPS:FACTOR" or "inverse:STEPS".
+
+    No schedule falls below FLOOR, so a node always adapts to new readings.
+
+    Raises ConfigError.
+    """
+    with suppress(ValueError):
+        match text.split(":") if isinstance(text, str) else []:
+            case ["constant"]:
+                return lambda steps: np.ones(len(steps))
+            case ["cosine", length]:
+                return _cosine(_whole(length))
+            case ["inverse", length]:
+                return _inverse(_whole(length))
+            case ["step", length, factor] if 0 < float(factor) < 1:
+                return _step(_whole(length), float(factor))
+    raise ConfigError(f"schedule is {ADVICE}, not {text!r:.80}")
+
+
+def warmed(schedule: _Schedule, warmup_steps: int) -> _Schedule:
+    """The schedule after a linear increase to the full rate in `warmup_steps` steps."""
+    if not warmup_steps:
+        return schedule
+
+    def factors(steps: _Steps) -> _Factors:
+        rising = np.minimum((steps + 1) / warmup_steps, 1.0)
+        return rising * schedule(np.maximum(steps - warmup_steps, 0))
+
+    return factors
+
+
+def _cosine(length: int) -> _Schedule:
+    """Half a cosine down to FLOOR, without restarts.
+
+    Loshchilov and Hutter 2017, arXiv:1608.03983.
+    """
+
+    def factors(steps: _Steps) -> _Factors:
+        fallen = 0.5 * (1 - np.cos(np.pi * np.minimum(steps / length, 1.0)))
+        found: _Factors = 1 - (1 - FLOOR) * fallen
+        return found
+
+    return factors
+
+
+def _inverse(length: int) -> _Schedule:
+    """length / (length + steps): one half after `length` steps, one third after twice as many."""
+    return lambda steps: np.maximum(length / (length + steps), FLOOR)
+
+
+def _step(length: int, factor: float) -> _Schedule:
+    """Multiplies the rate by `factor` after every `length` steps."""
+    return lambda steps: np.maximum(factor ** (steps // length), FLOOR)
+
+
+def _whole(text: str) -> int:
+    number = int(text)
+    if not 1 <= number <= SCHEDULE_STEPS_MAX:
+        raise ValueError
+    return number

@@ -28,7 +28,6 @@ from gossipfl.monitoring.machines.alarm_queries import alarm_queries
 from gossipfl.monitoring.machines.choice import choose_machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.machines.sensors import SensorAnswers
-from gossipfl.node.certificate_watch import CertificateWatch
 from gossipfl.node.parts import Parts
 from gossipfl.node.settings import read_own_topology
 from gossipfl.node.words import WordTopic
@@ -46,8 +45,41 @@ if TYPE_CHECKING:
     from gossipfl.monitoring.vitals_report import VitalsReport
     from gossipfl.node.additions.requests import Requests
 
+from gossipfl.common.time_units import DAY_S
+from gossipfl.fleet.states import judge_certificate
+from gossipfl.gossip.links.membership import MembershipService
+from gossipfl.runtime.context import Context
+
 # Seconds that a status waits for new predictions on a slow or busy device.
 PREDICTIONS_S: Final = 2.0
+
+
+class _CertificateWatch:
+    """Publishes a renewed certificate of this node, and warns of one that ends."""
+
+    def __init__(self, context: Context, membership: MembershipService) -> None:
+        self._context = context
+        self._membership = membership
+        self._shown = context.credentials.signed_certificate
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        credentials = self._context.credentials
+        while True:
+            self._warn()
+            with trio.move_on_after(DAY_S):
+                while True:
+                    if self._shown != credentials.signed_certificate:
+                        self._shown = credentials.signed_certificate
+                        self._membership.show_certificate(self._shown)
+                    await credentials.changed.wait()
+
+    def _warn(self) -> None:
+        context = self._context
+        until_s = context.credentials.certificate.not_after_s
+        state = judge_certificate(until_s, context.environment.wall_clock())
+        if state is not None and not context.credentials.is_revoked:
+            context.observer.emit("certificate.ending", problem=state.problem, advice=state.advice)
 
 
 class Agent:
@@ -77,7 +109,7 @@ class Agent:
         self.machines = Machines(context, [job.machines for job in self.jobs])
         self.alarms = self.machines.first.alarms
         self.parts = Parts(context, self.peers, self.jobs, self.machines)
-        self._certificate_watch = CertificateWatch(context, self.peers.membership)
+        self._certificate_watch = _CertificateWatch(context, self.peers.membership)
         self._requests = _open_requests(context, self.jobs)
         self._revocations = RevocationTopic(context, self.peers.mesh, self.records)
         definitions = DefinitionTopic(context)

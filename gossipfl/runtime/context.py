@@ -16,21 +16,98 @@ from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.protocol.membership.records import INSTANCE_BYTES
 from gossipfl.protocol.wire.generation import marked_instance
 from gossipfl.runtime.credentials import DeviceCredentials
-from gossipfl.runtime.device_gate import DeviceGate
 from gossipfl.runtime.environment import Environment, RunBlocking
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.progress import Progress
 from gossipfl.runtime.state.journal import Journal
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
-from gossipfl.runtime.traffic import TrafficMeter
 
 if TYPE_CHECKING:
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.protocol.coordinator.coordinator import Coordinator
     from gossipfl.runtime.budget.daily_limit import DailyLimit
 
+
+from gossipfl.common.conditions.language import Conditions, Pause
+from gossipfl.common.conditions.values import DeviceValues
+from gossipfl.transports.base import Link, Traffic
+
 NO_LINKS: Final[Mapping[bytes, Scheme]] = MappingProxyType({})
+# Seconds between two measurements. The node trains or pauses in between as before.
+MEASURE_S: Final = 10.0
+
+
+class _TrafficMeter:
+    """Sums the traffic of open and closed links, as the transports count it."""
+
+    def __init__(self) -> None:
+        self._open: list[Link] = []
+        self._closed = Traffic()
+
+    def note_opened(self, link: Link) -> None:
+        self._open.append(link)
+
+    def note_closed(self, link: Link) -> None:
+        """Keeps the final counts of a link."""
+        self._open.remove(link)
+        _add(self._closed, link.traffic)
+
+    def total(self) -> Traffic:
+        """All traffic since the node started."""
+        total = Traffic()
+        for part in (self._closed, *(link.traffic for link in self._open)):
+            _add(total, part)
+        return total
+
+
+def _add(total: Traffic, part: Traffic) -> None:
+    total.sent_bytes += part.sent_bytes
+    total.received_bytes += part.received_bytes
+    total.sent_frames += part.sent_frames
+    total.received_frames += part.received_frames
+
+
+class _DeviceGate:
+    """Measures whether the conditions of `--train-when` apply, for all jobs of a node.
+
+    Without conditions it measures nothing, and never pauses.
+    """
+
+    def __init__(self, conditions: Conditions | None, environment: Environment) -> None:
+        self._conditions = conditions
+        self._environment = environment
+        self._gate = None
+        if conditions is not None:
+            from gossipfl.common.conditions.gate import Gate  # few devices need it
+
+            self._gate = Gate(conditions)
+        self._measured_s: float | None = None
+        self._lock = trio.Lock()
+
+    @property
+    def pause(self) -> Pause | None:
+        """Why the node does not train now; None if it may."""
+        return None if self._gate is None else self._gate.pause
+
+    async def measure(self) -> None:
+        """Judge the device again, if that is due."""
+        if self._gate is None or self._conditions is None:
+            return
+        environment = self._environment
+        async with self._lock:
+            now_s = trio.current_time()
+            if self._measured_s is not None and now_s - self._measured_s < MEASURE_S:
+                return
+            sources = self._conditions.sources
+            unix_s = environment.wall_clock()
+            read = environment.read_device
+            values: DeviceValues = await environment.run_blocking(read, sources, unix_s)
+            unmeasured = self._conditions.unmeasured(values) if self._measured_s is None else ()
+            for condition, reason in unmeasured:
+                environment.observer.emit("training.unmeasured", condition=condition, reason=reason)
+            self._measured_s = now_s
+            self._gate.update(values, now_s)
 
 
 class Role(Protocol):
@@ -75,10 +152,10 @@ class Context:
     instance: str = field()
     journal: Journal = field()
     progress: Progress = Factory(Progress)
-    traffic: TrafficMeter = Factory(TrafficMeter)
+    traffic: _TrafficMeter = Factory(_TrafficMeter)
     daily_limit: "DailyLimit | None" = field()
     allowance: Allowance = field()
-    gate: DeviceGate = field()
+    gate: _DeviceGate = field()
 
     @instance.default
     def _draw_instance(self) -> str:
@@ -109,8 +186,8 @@ class Context:
         return Allowance(self.config.limits, trio.current_time())
 
     @gate.default
-    def _open_gate(self) -> DeviceGate:
-        return DeviceGate(self.config.conditions, self.environment)
+    def _open_gate(self) -> _DeviceGate:
+        return _DeviceGate(self.config.conditions, self.environment)
 
     @property
     def own_key(self) -> bytes:

@@ -7,8 +7,7 @@ import pytest
 
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.first_arrays import named_arrays
-from gossipfl.adapters.frameworks import make_learner
-from gossipfl.adapters.offered import find_offered
+from gossipfl.adapters.frameworks import find_offered, make_learner
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import ConfigError, TrainingFailed
 from tests.adapters.found_arrays import find_arrays

@@ -5,9 +5,8 @@ from pathlib import Path
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.numpy_client import NumPyModel
-from gossipfl.adapters.project import find_project, with_project_settings
-from gossipfl.adapters.server_settings import Server
+from gossipfl.adapters.frameworks import NumPyModel
+from gossipfl.adapters.project import Server, find_project, with_project_settings
 from gossipfl.errors import ConfigError
 
 PROJECT = """

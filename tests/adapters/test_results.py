@@ -9,10 +9,9 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.adapters.frameworks import make_learner
+from gossipfl.adapters.frameworks import NumPyModel, make_learner
 from gossipfl.adapters.learner import ForeignLearner, Trained
 from gossipfl.adapters.metrics import METRICS_MAX, evaluation, named_metrics
-from gossipfl.adapters.numpy_client import NumPyModel
 from gossipfl.adapters.sklearn import EstimatorModel, EstimatorTask
 from gossipfl.adapters.torch import ModuleModel, ModuleTask
 from gossipfl.cluster.arrays import ArraySpec, Layout

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.microcontrollers.gateway.summaries.survey import Survey
+from gossipfl.microcontrollers.gateway.summaries.publisher import Survey
 from gossipfl.protocol.devices.keys import print_code
 from gossipfl.protocol.devices.messages import NO_SUMMARY, SummaryPart
 from tests.firmware.device import CODE, Device, Wire, check_link, plan_of, session_for

@@ -10,7 +10,7 @@ from attrs import evolve
 from gossipfl.microcontrollers.forecasts import forecast_manifest
 from gossipfl.microcontrollers.header import device_header, device_module
 from gossipfl.protocol.devices.messages import Report
-from gossipfl.tasks.regression.own_sensor.plausibility import find_plausible
+from gossipfl.tasks.regression.own_sensor.builder import find_plausible
 from tests.firmware.library import COMPILER, NO_COMPILER, Firmware
 from tests.firmware.values import (
     FORECASTING,

@@ -6,8 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossipfl.errors import ConfigError
-from gossipfl.learning.schedules import FLOOR, parse_schedule, warmed
-from gossipfl.learning.settings import TrainingSettings
+from gossipfl.learning.settings import FLOOR, TrainingSettings, parse_schedule, warmed
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from types import ModuleType
 
 import pytest
 
-from gossipfl.runtime.compiling_bar import CompilingBar
+from gossipfl.runtime.kernels import CompilingBar
 
 
 def report() -> None:

@@ -12,8 +12,7 @@ import trio
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.protocol.membership.detector import Detector
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
-from gossipfl.transports.memory import MemoryNetwork
-from gossipfl.transports.memory_link import MemoryLink
+from gossipfl.transports.memory import MemoryLink, MemoryNetwork
 from tests.durations import soaked
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds, skewed

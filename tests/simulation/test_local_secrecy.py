@@ -9,7 +9,7 @@ from nacl.public import SealedBox
 
 from gossipfl.common import files
 from gossipfl.jobs.answering.examiner import RowExaminer
-from gossipfl.monitoring.own_profile import read_profile
+from gossipfl.monitoring.own_page import read_profile
 from gossipfl.runtime.environment import run_inline
 from gossipfl.transports.secure import SecureLink
 from tests.chance import seeded

@@ -11,7 +11,7 @@ import trio
 
 from gossipfl.fleet.view import Condition
 from gossipfl.monitoring.own_fleet import OwnFleet
-from gossipfl.monitoring.own_profile import read_profile
+from gossipfl.monitoring.own_page import read_profile
 from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.drafted import Drafted
 from tests.simulation.readings import clouds

@@ -7,7 +7,7 @@ import trio
 
 from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
-from gossipfl.gossip.links.holding import HOLD_MAX_S, HOLD_MIN_S
+from gossipfl.gossip.links.session import HOLD_MAX_S, HOLD_MIN_S
 from gossipfl.operator.directory import VALID_DAYS
 from gossipfl.protocol.security.identity import DeviceKey
 from tests.simulation.cluster import until

@@ -10,7 +10,7 @@ import pytest
 import trio
 
 from gossipfl.errors import ConfigError
-from gossipfl.gossip.links.topology_view import TopologyView
+from gossipfl.gossip.links.peers import TopologyView
 from gossipfl.node.settings import read_own_topology
 from gossipfl.topologies.links import both_ways
 from gossipfl.topologies.named import parse_topology

@@ -6,7 +6,6 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.answers.assessing.bounds import Ends, crowd_at_zero, find_bounds, stops_at_zero
 from gossipfl.answers.assessing.rows import (
     GROUP_ROWS,
     IMPUTED_MAX,
@@ -19,6 +18,8 @@ from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.data.cells.unit_table import TEMPERATURE
+from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale
 from gossipfl.data.schema import Schema
@@ -46,13 +47,83 @@ PROBES: Final = 7
 STRAIGHT: Final = 0.95
 EFFECT_MIN: Final = 0.1
 
+# For `find_bounds`.
+# Rounded readings repeat anyway. So an end needs over this many times the next value's rows.
+PILE_TIMES: Final = 3
+# The least share and number of such rows at a bound.
+BOUND_SHARE_MIN: Final = 0.05
+BOUND_ROWS_MIN: Final = 10
+# Values crowd at 0 if over this share of them, and some rows more, lie within this many deviations
+# of it. Values that are spread evenly from 0 on have 7 % there, and exponential ones 22 %.
+CROWD_SHARE: Final = 0.12
+CROWD_ROWS: Final = 3
+NEAR_DEVIATIONS: Final = 0.25
+# Quantities without a sign. A power, a flow, a pressure or a level can have one.
+_UNSIGNED: Final = frozenset({
+    *("irradiance", "light", "density", "molarity", "radioactivity", "share", "mass", "area"),
+    *("volume", "speed", "frequency", "duration", "resistance", "conductance", "conductivity"),
+    *("apparent power", "apparent energy", "information", "data rate"),
+})  # fmt: skip
+_OUTWARDS: Final = np.array([[-1.0], [1.0]])
+
+
+@frozen(eq=False)
+class Ends:
+    """values: f64[2, k], the lowest and highest targets.  piled: how many of the rows sit there."""
+
+    values: Float64Array
+    piled: Float64Array | float = 0.0
+    rows: int = 0
+
+    @classmethod
+    def of(cls, targets: Float32Array) -> Ends:
+        """For f32[n, k], n >= 1."""
+        piled = np.zeros((2, targets.shape[1]))
+        for place, column in enumerate(targets.T):
+            _, counts = np.unique(column, return_counts=True)
+            if len(counts) > 1:  # a machine that has not run yet shows no bound
+                piled[:, place] = counts[[0, -1]] - PILE_TIMES * counts[[1, -2]]
+        return cls(np.array([targets.min(0), targets.max(0)], np.float64), piled, len(targets))
+
+    @classmethod
+    def unknown(cls, values: int) -> Ends:
+        """Those of a device that can have any targets."""
+        return cls(np.tile(_OUTWARDS * UNLIMITED, values))
+
+
+def find_bounds(parts: Sequence[Ends]) -> Float32Array:
+    """f32[2, k] for at least one part. Unlimited where few rows sit at the end of all parts."""
+    ends = _OUTWARDS * np.max([_OUTWARDS * part.values for part in parts], axis=0)
+    piled = np.sum([np.where(part.values == ends, part.piled, 0) for part in parts], axis=0)
+    needed = max(BOUND_ROWS_MIN, BOUND_SHARE_MIN * sum(part.rows for part in parts))
+    bounds: Float32Array = np.where(piled >= needed, ends, _OUTWARDS * UNLIMITED).astype(np.float32)
+    return bounds
+
+
+def _crowd_at_zero(values: Float32Array | Float64Array) -> Mask:
+    """bool[k]: whether the values f[n, k] pile up at 0 or just above it, as those of rain do."""
+    near = np.abs(values) < NEAR_DEVIATIONS * values.std(0, dtype=np.float64)
+    is_crowded = near.sum(0) >= CROWD_SHARE * len(values) + CROWD_ROWS
+    # Rounded readings repeat anyway, so the zeros have to outnumber the next value.
+    lowest_other = np.where(values > 0, values, np.inf).min(0)
+    piled = (values == 0).sum(0) - PILE_TIMES * (values == lowest_other).sum(0)
+    return np.asarray(is_crowded | (piled >= CROWD_ROWS))
+
+
+def _stops_at_zero(units: Sequence[str], is_crowded: Mask) -> Mask:
+    """bool[k]: whether 0 is the floor of targets that were never negative.  units: k, or one."""
+    quantities = [quantity_of(unit) for unit in units]
+    is_unsigned = np.array([quantity in _UNSIGNED for quantity in quantities])
+    is_temperature = np.array([quantity == TEMPERATURE for quantity in quantities])
+    return np.asarray(is_unsigned | (is_crowded & ~is_temperature))
+
 
 @frozen(eq=False)
 class Met:
     """What some rows have held.
 
     extent: f64[2, width], NaN where it is unknown.  lowest: f64[values], or None.
-    ends: of the values, for their bounds.  is_crowded: see `crowd_at_zero`.
+    ends: of the values, for their bounds.  is_crowded: see `_crowd_at_zero`.
     """
 
     extent: Float64Array
@@ -68,7 +139,7 @@ class Met:
         if targets.ndim != 2 or not targets.size:
             return cls(extent)
         lowest = targets.min(0).astype(np.float64)
-        return cls(extent, lowest, Ends.of(targets), crowd_at_zero(targets))
+        return cls(extent, lowest, Ends.of(targets), _crowd_at_zero(targets))
 
     @classmethod
     def unknown(cls, schema: Schema) -> Met:
@@ -96,7 +167,7 @@ def met_in_summaries(summaries: Sequence[Summary], manifest: Manifest) -> tuple[
     levels = np.array([summary.level for summary in summaries])
     lowest = levels.min(0) + rounding
     level_ends = Ends(np.array([lowest, levels.max(0) - rounding]))
-    is_crowded = crowd_at_zero(levels) | (np.abs(levels) <= rounding).any(0)
+    is_crowded = _crowd_at_zero(levels) | (np.abs(levels) <= rounding).any(0)
     return (Met(extent, lowest, level_ends, is_crowded),)
 
 
@@ -223,7 +294,7 @@ def _find_limits(
     was_negative = np.min(lowest, axis=0) < 0
     floor, ceiling = find_bounds([part.ends for part in met if part.ends is not None])
     is_crowded = np.any([part.is_crowded for part in met if part.is_crowded is not None], axis=0)
-    stops = stops_at_zero(manifest.schema.units, np.asarray(is_crowded)) & ~was_negative
+    stops = _stops_at_zero(manifest.schema.units, np.asarray(is_crowded)) & ~was_negative
     floor = np.where(stops, np.maximum(floor, np.float32(0)), floor)
     has_floor = (floor > -UNLIMITED).any()
     has_ceiling = (ceiling < UNLIMITED).any()

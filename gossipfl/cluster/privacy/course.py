@@ -13,12 +13,13 @@ from typing import Any, Final
 import attrs
 import numpy as np
 from nacl.utils import randombytes_deterministic
+from numpy.typing import NDArray
 
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.ledger import Book, Budget
 from gossipfl.cluster.privacy.noise import RandomBytes, Vector, on_grid, standard_normal
-from gossipfl.cluster.privacy.partners import Graph, exposure, own_noise, partner_graph
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
+from gossipfl.common.arrays import Float64Array
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.fields import check_size, check_whole, pack, sized, unpack, whole
 from gossipfl.protocol.security.identity import KEY_BYTES
@@ -37,6 +38,10 @@ TOLERANCE: Final = 1e-6
 
 # Public key of the partner -> secret that only the two know.
 Agree = Callable[[bytes], bytes]
+
+Graph = NDArray[np.bool_]
+# Each distance gives a member two partners. More partners take time and need hardly less noise.
+DISTANCES: Final = 8
 
 
 def _check_members(_: object, __: object, value: Any) -> None:
@@ -169,7 +174,7 @@ def plan_course(
     _check_members(None, None, ordered)
     graph = partner_graph([key for _, key in ordered], salt)
     pair = COVER * terms.sigma / math.sqrt(graph[0].sum())
-    own = own_noise(graph, terms.sigma, pair)
+    own = _own_noise(graph, terms.sigma, pair)
     return Course(members=ordered, steps=steps, sigma=terms.sigma, own=own, pair=pair, salt=salt)
 
 
@@ -210,3 +215,78 @@ def _stream(secret: bytes, step: int) -> RandomBytes:
     """ChaCha20's key stream for one step."""
     key = hashlib.blake2b(step.to_bytes(8, "big"), digest_size=32, key=secret).digest()
     return lambda size: randombytes_deterministic(size, key)
+
+
+def partner_graph(members: Sequence[bytes], salt: bytes) -> Graph:
+    """bool[n, n]: which members are partners. It is the same on all nodes.
+
+    Up to 18 members are all partners of each other. More members form a ring in random order, and
+    are partners at 8 random distances. So all have 16 partners, and are protected equally.
+    salt: at most 64 bytes, different for each course.
+    """
+    count = len(members)
+    half = (count - 1) // 2
+    if half <= DISTANCES:
+        return ~np.eye(count, dtype=np.bool_)
+    order = np.array(_shuffled(members, salt))
+    distances = _shuffled([each.to_bytes(4, "big") for each in range(half)], salt)[:DISTANCES]
+    graph = np.zeros((count, count), np.bool_)
+    for distance in distances:
+        graph[order, np.roll(order, distance + 1)] = True
+    return graph | graph.T
+
+
+def _shuffled(items: Sequence[bytes], salt: bytes) -> list[int]:
+    """The positions of the items, in an order that depends on their hashes."""
+    hashes = [hashlib.blake2b(item, digest_size=16, key=salt).digest() for item in items]
+    return sorted(range(len(items)), key=hashes.__getitem__)
+
+
+def covariance(graph: Graph, own: float, pair: float) -> Float64Array:
+    """S f64[n, n], the covariance of one parameter's noise on all members."""
+    links = graph.astype(np.float64)
+    return own**2 * np.eye(len(graph)) + pair**2 * (np.diag(links.sum(1)) - links)
+
+
+def exposure(graph: Graph, own: float, pair: float, member: int = 0) -> float:
+    """1 / sigma^2 of one step of a member, if the worst other member conspires.
+
+    The noise of all members together has the covariance S = own^2 I + pair^2 L, where L is the
+    Laplacian of the partner graph. An observer of all messages sees a member's gradients with a
+    noise of variance 1 / (S^-1)_ii. A member that conspires with the observer knows the noise that
+    it shares with others, so it is removed from the graph first.
+
+    In a graph of `partner_graph`, it is the same for all members.
+    """
+    # One inverse serves for all possible conspirators c. To remove c from S is one step of an
+    # elimination. The noise that c shares ends with a correction of the rank of its partners.
+    inverse = np.linalg.inv(covariance(graph, own, pair))
+    worst = 0.0
+    for c in range(len(graph)):
+        if c == member:
+            continue
+        partners = np.flatnonzero(graph[c])
+        column = inverse[:, c]
+        found = inverse[member, member] - column[member] ** 2 / column[c]
+        if pair and partners.size:
+            own_part = inverse[member, partners] - column[member] * column[partners] / column[c]
+            part = inverse[np.ix_(partners, partners)]
+            part = part - np.outer(column[partners], column[partners]) / column[c]
+            core = np.eye(len(partners)) / pair**2 - part
+            found += own_part @ np.linalg.solve(core, own_part)
+        worst = max(worst, float(found))
+    return worst
+
+
+def _own_noise(graph: Graph, sigma: float, pair: float) -> float:
+    """The smallest own noise with which each member is protected as by `sigma` alone.
+
+    The result is rounded up, so that other computers find the limit kept too.
+    """
+    low = sigma / math.sqrt(len(graph)) / 2
+    high = sigma
+    while high - low > 1e-3 * sigma:
+        middle = (low + high) / 2
+        kept = exposure(graph, middle, pair) <= 1 / sigma**2
+        low, high = (low, middle) if kept else (middle, high)
+    return high

@@ -1,4 +1,4 @@
-"""Builds TFLite graphs in memory. `tflite_bytes.py` writes them."""
+"""Builds TFLite graphs in memory. `tflite_file.py` writes them."""
 
 from collections.abc import Callable
 from typing import Any, Final, Literal

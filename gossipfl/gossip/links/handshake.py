@@ -1,7 +1,8 @@
 """Opens links: encrypts them, verifies the peer, and exchanges hello messages."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from typing import Final, NoReturn
 
 import trio
 from attrs import evolve
@@ -14,12 +15,19 @@ from gossipfl.errors import (
     Unreachable,
     Untrusted,
 )
-from gossipfl.gossip.links.parting import end_refused, find_refusal, refuse
 from gossipfl.protocol.invitations.knock import is_knock
 from gossipfl.protocol.membership.records import Id, id_of
 from gossipfl.protocol.security.certificates import Certificate
-from gossipfl.protocol.wire.fragments import split
-from gossipfl.protocol.wire.messages import Hello, Message, Refusal, Wish, decode
+from gossipfl.protocol.wire.fragments import Assembler, split
+from gossipfl.protocol.wire.messages import (
+    Hello,
+    Message,
+    Refusal,
+    Renewal,
+    Revocations,
+    Wish,
+    decode,
+)
 from gossipfl.runtime.context import Context
 from gossipfl.transports.base import Link, Transport
 from gossipfl.transports.secure import (
@@ -29,6 +37,10 @@ from gossipfl.transports.secure import (
     secure_accept,
     secure_dial,
 )
+
+# Seconds to wait for the signed reasons of the peer. A link that closes earlier can lose ours.
+LINGER_S: Final = 1.0
+FRAMES_MAX: Final = 16
 
 
 class Handshakes:
@@ -103,11 +115,11 @@ class Handshakes:
                     secure = await secure_dial(link, proof)
                     if key not in (None, secure.remote_static):
                         wish = Wish.PROBE
-                refusal = find_refusal(self._context, secure.identity)
+                refusal = _find_refusal(self._context, secure.identity)
                 if refusal is None:
                     await send(secure, self._hello(secure, wish))
             if refusal is not None:
-                await refuse(self._context, secure, refusal)
+                await _refuse(self._context, secure, refusal)
             theirs = await self._receive_hello(secure)
         credentials.check_current(secure.identity)
         return secure, theirs
@@ -127,7 +139,7 @@ class Handshakes:
         theirs = decode(await link.receive())
         if isinstance(theirs, Refusal):
             error = Untrusted(f"{link.identity.name} refused us: {theirs.reason}")
-            await end_refused(self._context, link, error)
+            await _end_refused(self._context, link, error)
         if not isinstance(theirs, Hello):
             raise RemoteProtocolError(f"{link.identity.name} did not say hello first")
         return theirs
@@ -142,3 +154,64 @@ async def send(link: SecureLink[Certificate], message: Message) -> None:
     """Send one message on a link that has no `Neighbour` yet."""
     for frame in split(message):
         await link.send(frame)
+
+
+def _find_refusal(context: Context, peer: Certificate) -> Untrusted | None:
+    """None if both ends are members now."""
+    credentials = context.credentials
+    try:
+        credentials.check_current(peer)
+    except Untrusted as error:
+        return error
+    if credentials.is_revoked:
+        return Untrusted(f"certificate of {credentials.certificate.name} is revoked")
+    return None
+
+
+async def _refuse(context: Context, link: SecureLink[Certificate], error: PeerError) -> NoReturn:
+    """Send the reason and any signed proof of it, and raise a PeerError."""
+    with suppress(PeerError):
+        for message in (Refusal(str(error)), *_proof(context, link.identity)):
+            for frame in split(message):
+                await link.send(frame)
+    await _end_refused(context, link, error)
+
+
+def _proof(context: Context, peer: Certificate) -> list[Message]:
+    credentials = context.credentials
+    if credentials.is_revoked or peer.serial in credentials.revocations.serials:
+        return [*map(Revocations, credentials.revocation_lists)]
+    renewal = credentials.renewal_of(peer)
+    return [] if renewal is None else [Renewal(renewal)]
+
+
+async def _end_refused(
+    context: Context, link: SecureLink[Certificate], error: PeerError
+) -> NoReturn:
+    """Adopt the proof that follows a refusal, and raise a PeerError."""
+    credentials = context.credentials
+    before = credentials.certificate
+    with suppress(PeerError):
+        for message in await _read_rest(link):
+            if isinstance(message, Revocations):
+                await credentials.take_revocations(message.signed, context.observer)
+            elif isinstance(message, Renewal):
+                await credentials.take_renewal(message.certificate, context.observer)
+    if not isinstance(error, Untrusted):
+        raise error
+    is_revoked = link.identity.serial in credentials.revocations.serials
+    is_renewable = not is_revoked and credentials.renewal_of(link.identity) is not None
+    if credentials.certificate != before or is_renewable:
+        # An untrusted peer is not dialled again for a long time.
+        raise Unreachable("a certificate had expired, and is now renewed")
+    raise error
+
+
+async def _read_rest(link: SecureLink[Certificate]) -> list[Message]:
+    assembler = Assembler()
+    messages = []
+    with suppress(PeerError), trio.move_on_after(LINGER_S):
+        for _ in range(FRAMES_MAX):
+            if (message := assembler.add(await link.receive())) is not None:
+                messages.append(message)
+    return messages

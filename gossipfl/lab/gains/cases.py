@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, Literal, cast
 
+import attrs
 import numpy as np
 from attrs import evolve, frozen
 
@@ -20,10 +21,16 @@ from gossipfl.data.datasets.devices import joined_devices
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.errors import TooFewRows
 from gossipfl.lab.gains.fleet import Fleet
-from gossipfl.lab.gains.training import simulate_cluster, train_alone, train_pooled, train_together
+from gossipfl.lab.simulation.experiment import Experiment, needs_arrays, run
 from gossipfl.lab.simulation.own_fit import Answering
+from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.spec import PRIVATE_ROUNDS
+from gossipfl.lab.studies.live import FinalModels
+from gossipfl.lab.studies.study import Case
+from gossipfl.offline_training.run import train_examples
+from gossipfl.runtime.kernels import warm_kernels
 from gossipfl.tasks.holdout import Holdout
+from gossipfl.tasks.manifests import rescaled
 
 Column = Literal["fixed", "simple", "train", "alone", "together", "protected", "pooled"]
 # The `Holdout.losses` of each model, on one stretch of one device.
@@ -31,6 +38,10 @@ Losses = dict[Column, Float64Array]
 Holdouts = Mapping[str, Holdout]
 Tested = Iterator[tuple[str, Losses]]
 HALVES: Final = 2
+# As on a real node.
+OWN_VALIDATION: Final = 0.1
+# The simulator has to score its nodes on some rows, but nothing reads these scores.
+SCORED_ROWS: Final = 50
 
 
 def every_second(names: Collection[str]) -> list[list[str]]:
@@ -57,7 +68,7 @@ class Trial:
         """All devices have all of their earlier rows."""
         fleet = self.fleet
         holdouts = [*fleet.holdouts.values()]
-        nodes = simulate_cluster(fleet, holdouts, self.rounds)
+        nodes = _simulate_cluster(fleet, holdouts, self.rounds)
         pooled = train_pooled(fleet, holdouts)
         for place, (name, holdout) in enumerate(fleet.holdouts.items()):
             train = holdout.losses(train_alone(fleet, holdout))
@@ -80,7 +91,7 @@ class Trial:
             with suppress(TooFewRows):  # the logger was out of order just then
                 short[name] = whole[name].as_new()
         holdouts = with_newcomers(whole, short, short)
-        nodes = simulate_cluster(self.fleet, [*holdouts.values()], self.rounds)
+        nodes = _simulate_cluster(self.fleet, [*holdouts.values()], self.rounds)
         for place, name in enumerate(holdouts):
             if name in short:
                 yield name, self._of_node(short[name], nodes.answering(place), None)
@@ -93,7 +104,7 @@ class Trial:
         holdouts = self.fleet.holdouts
         others = [holdout for name, holdout in holdouts.items() if name not in new]
         known, _ = joined_devices([each.earlier for each in others])
-        shared = simulate_cluster(self.fleet, others, self.rounds).shared(0)
+        shared = _simulate_cluster(self.fleet, others, self.rounds).shared(0)
         loss = shared.manifest.loss
         for name in new:
             holdout = holdouts[name]
@@ -135,3 +146,59 @@ def _with_scale_of(rows: Dataset, shared: TrainedModel) -> TrainedModel:
     if manifest.pools_statistics or manifest.given_scale is not None:
         return shared
     return evolve(shared, scale=own_scale(manifest.standardise, rows))
+
+
+def train_alone(fleet: Fleet, holdout: Holdout) -> TrainedModel:
+    """The model of `gossipfl train` on one device. Raises DataError and TrainingDiverged."""
+    return holdout.finish(*_train(fleet, holdout.earlier))
+
+
+def train_pooled(fleet: Fleet, holdouts: Sequence[Holdout]) -> list[TrainedModel]:
+    """The model of `gossipfl train` on the rows of all devices, as each would use it."""
+    rows, devices = joined_devices([each.earlier for each in holdouts])
+    if not holdouts[0].is_series:
+        return [_train(fleet, rows)[0]] * len(holdouts)
+    # A series is validated on its end, which has to have the newest rows of all devices.
+    ages = np.concatenate([np.linspace(0, 1, len(each.earlier)) for each in holdouts])
+    order = np.argsort(ages, kind="stable")
+    model, held = _train(fleet, rows.take(order))
+    learnt = len(rows) - (0 if held is None else len(held))
+    counts = np.bincount(devices[order[learnt:]], minlength=len(holdouts))
+    return [
+        each.finish(model, each.earlier.newest(count) if count else None)
+        for each, count in zip(holdouts, counts.tolist(), strict=True)
+    ]
+
+
+def train_together(fleet: Fleet, holdouts: Sequence[Holdout], rounds: int) -> list[TrainedModel]:
+    """The model with which each device's node answers, after a simulation of their cluster."""
+    models = _simulate_cluster(fleet, holdouts, rounds)
+    return [each.on_node(model, rounds) for each, model in zip(holdouts, models, strict=True)]
+
+
+def _simulate_cluster(
+    fleet: Fleet, holdouts: Sequence[Holdout], rounds: int, validation: float = OWN_VALIDATION
+) -> FinalModels:
+    """validation: the share of its earlier rows that each node holds out."""
+    rows, devices = joined_devices([each.earlier for each in holdouts])
+    experiment = Experiment(
+        manifest=rescaled(fleet.manifest, rows, fleet.spec),
+        nodes=len(holdouts),
+        partition="by-group",
+        rounds=rounds,
+        evaluate_every=rounds,
+        own_validation=validation,
+        seed=fleet.spec.seed,
+    )
+    scored = rows.take(np.arange(0, len(rows), -(-len(rows) // SCORED_ROWS)))
+    shared = Rows(train=rows, validation=scored, test=scored, groups=devices)
+    warm_kernels(manifest=experiment.manifest, simulates=needs_arrays([experiment]))
+    models = FinalModels(Case(experiment, shared, name="together"))
+    run(experiment, shared, finish=models.keep)
+    return models
+
+
+def _train(fleet: Fleet, rows: Dataset) -> tuple[TrainedModel, Dataset | None]:
+    manifest = rescaled(fleet.manifest, rows, fleet.spec)
+    course = attrs.evolve(fleet.spec.plan(manifest), is_shown=False)
+    return train_examples(manifest, rows, course)

@@ -18,7 +18,6 @@ from gossipfl.fleet.home_assistant import (
     STATUS_TOPIC,
 )
 from gossipfl.monitoring.home_assistant.call_topics import CallTopics
-from gossipfl.monitoring.home_assistant.reach import Reach
 from gossipfl.monitoring.home_assistant.shown import ShownNode
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
 from gossipfl.protocol.devices.mqtt import Published, Will, publish
@@ -48,6 +47,42 @@ _PACKET_BYTES_MAX: Final = CALL_BYTES_MAX + 1024
 COMMANDS_MAX: Final = 32
 UNAVAILABLE: Final = "Refused: the node was loading a new model: try again"
 
+# For `_Reach`.
+# A session that lasts this many seconds has used all its topics.
+ACCEPTED_S: Final = 5.0
+# Short sessions in a row before the node tries fewer topics. A broker that restarts ends one.
+ATTEMPTS: Final = 3
+_STAGES: Final = (0, 1, 2)
+_ALL, _OWN, _WRITE_ONLY = _STAGES
+
+
+class _Reach:
+    """Goes from all topics to the node's own ones, then to no subscriptions, and starts again.
+
+    MQTT 3.1.1 has no reply to a forbidden message, and lets the broker close the connection
+    [MQTT-3.3.5-2].
+    """
+
+    def __init__(self) -> None:
+        self._short = 0
+
+    def note_end(self, lasted_s: float) -> None:
+        """A session has ended after this time."""
+        self._short = self._short + 1 if lasted_s < ACCEPTED_S else 0
+
+    @property
+    def describes(self) -> bool:
+        """Whether the node writes to the topics of Home Assistant."""
+        return self._stage == _ALL
+
+    def subscribes(self, *, is_own: bool) -> bool:
+        """Whether the node reads one of its own topics, or one of Home Assistant."""
+        return self._stage == _ALL or (is_own and self._stage == _OWN)
+
+    @property
+    def _stage(self) -> int:
+        return self._short // ATTEMPTS % len(_STAGES)
+
 
 class HomeAssistant:
     """Describes the node to Home Assistant, and sends its state when that changes."""
@@ -67,7 +102,7 @@ class HomeAssistant:
         self._interval_s = min(INTERVAL_S, config.folder_interval_s)
         self._greeted = trio.Event()
         self._renamed = trio.Event()  # by an admission; the session's will and calls are outdated
-        self._reach = Reach()
+        self._reach = _Reach()
         self._commands = CommandQueue()
         self._limited = ""
         self._is_started = False

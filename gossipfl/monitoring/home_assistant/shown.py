@@ -1,14 +1,19 @@
 """What Home Assistant gets to know about a node and its machines, and what it may ask of them."""
 
-from collections.abc import Collection
+import json
+import math
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from http import HTTPStatus
 from typing import Any, Final
 
+import attrs
 from attrs import evolve
 
 from gossipfl import __version__
+from gossipfl.common.local_time import timestamp
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.delivery.entities import delivery_entities, delivery_values
@@ -25,18 +30,15 @@ from gossipfl.fleet.home_assistant import (
 )
 from gossipfl.fleet.label_entities import label_entities, label_values
 from gossipfl.fleet.view import DeviceView, Silent
-from gossipfl.fleet.words import in_zone
-from gossipfl.jobs.calls.limits import Refusal
-from gossipfl.jobs.calls.requests import decode
+from gossipfl.fleet.words import in_zone, present_zone
+from gossipfl.jobs.calls.limits import Refusal, is_id
+from gossipfl.jobs.calls.requests import decode, split_batch
 from gossipfl.monitoring.home_assistant.call_rights import (
     NEEDS_LOGIN,
     closed_calls,
     takes_calls,
     takes_commands,
 )
-from gossipfl.monitoring.home_assistant.commands import parse_command
-from gossipfl.monitoring.home_assistant.forgetting import call_without_ids
-from gossipfl.monitoring.home_assistant.own_id import OwnId
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.own_fleet import MonitoredNode, OwnFleet
 from gossipfl.protocol.devices.mqtt import Published
@@ -48,6 +50,40 @@ from gossipfl.tasks.teaching.labels import NORMAL
 
 # Name under which the store keeps the topics of machines and further tasks.
 TOPICS: Final = "mqtt topics"
+COMMAND_BYTES_MAX: Final = 1024
+_FORM: Final = 'send a word, or {"word": WORD, "since": TIME, "until": TIME}'
+
+
+class OwnId:
+    """Gives a node an id in Home Assistant that no other node has.
+
+    Ids have fewer characters than names, so `kitchen.pi` and `kitchen-pi` have the same one.
+
+    The first of them keeps it, because its entities have a history. The other one adds a hash of
+    its names. The descriptions that the broker stores show which node was first.
+    """
+
+    def __init__(self, cluster: str, node: str) -> None:
+        self.topics = Topics(cluster, node)
+        self._with_hash: Final = attrs.evolve(self.topics, id_is_taken=True)
+        self.descriptions: Final = (self.topics.discovery, self._with_hash.discovery)
+
+    def note(self, message: Published) -> bool:
+        """Take a message about one of `descriptions`.
+
+        Returns whether the node has to describe itself again.
+        """
+        if self.topics == self._with_hash or not message.payload:
+            return False
+        own = self.topics.state
+        author = state_topic_in(message.payload)
+        if message.topic == self._with_hash.discovery:
+            self.topics = self._with_hash  # as in an earlier session
+        elif message.topic != self.topics.discovery or author in (own, None):
+            return False
+        elif message.retained or str(author) < own:  # of two that start together, one keeps the id
+            self.topics = self._with_hash
+        return True
 
 
 class _Undefined(LiveTask):
@@ -99,7 +135,7 @@ class ShownNode:
             return Refusal("", self._closed[name], HTTPStatus.FORBIDDEN).reply(request)
         if self._takes_commands:
             return await self._agent.call(name, body)
-        return await call_without_ids(partial(self._agent.call, name), body)
+        return await _call_without_ids(partial(self._agent.call, name), body)
 
     async def obey(self, message: Published) -> str:
         """Carry out a command. Returns the answer."""
@@ -229,3 +265,71 @@ class ShownNode:
 def _takes_labels(machine: Machine) -> bool:
     job = machine.context.job
     return job.source is not None or job.recorder is not None
+
+
+def parse_command(payload: bytes) -> tuple[str, float | None, float | None]:
+    """The word of a command, and its Unix times. Raises ConfigError."""
+    try:
+        if len(payload) > COMMAND_BYTES_MAX:
+            raise ValueError
+        text = payload.decode().strip()
+        found = json.loads(text) if text[:1] in '{["' else {"word": text}
+    except ValueError, RecursionError:
+        raise ConfigError(f"the command is not valid: {_FORM}") from None
+    # With a misspelt "since", the word would go to the latest event.
+    is_known = isinstance(found, dict) and found.keys() <= {"word", "since", "until"}
+    if not is_known or not isinstance(found.get("word"), str):
+        raise ConfigError(f"the command has other keys, or no word: {_FORM}")
+    return found["word"], _time(found, "since"), _time(found, "until")
+
+
+def _time(command: dict[str, Any], key: str) -> float | None:
+    if key not in command:
+        return None
+    text = str(command[key])
+    try:
+        if "-" in text[1:]:
+            then = datetime.fromisoformat(text)
+            time_s = timestamp(then, present_zone())
+        else:
+            time_s = float(text)
+    except ValueError, OverflowError, OSError:
+        time_s = math.nan
+    if not math.isfinite(time_s):
+        raise ConfigError(
+            f"“{key}” is no time: write 2027-01-12T21:17+01:00, or seconds since 1970"
+        )
+    return time_s / 1000 if 1e12 <= time_s < 1e13 else time_s  # 13 digits are milliseconds
+
+
+async def _call_without_ids(call: Callable[[bytes], Awaitable[object]], body: bytes) -> object:
+    """The reply of `call`, which sees no id. The reply has them, so that clients can match it.
+
+    A node keeps the readings of a question under its id, and a later result for that id teaches
+    them. So a client that reuses or displaces the owner's ids would change the model.
+    """
+    document = None
+    try:
+        document = decode(body)
+        ids = [_take_id(request) for request in split_batch(document)]
+    except Refusal as refusal:
+        return refusal.reply(document)
+    if not any(ids):
+        return await call(body)
+    try:
+        text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))
+    except RecursionError:
+        return Refusal("", "the request is nested too deeply").reply()
+    reply = await call(text.encode(errors="surrogatepass"))
+    if isinstance(reply, list):
+        return [name | each for name, each in zip(ids, reply, strict=True)]
+    if isinstance(document, dict) and isinstance(reply, dict):
+        return ids[0] | reply
+    return reply  # the refusal of a whole batch
+
+
+def _take_id(request: object) -> dict[str, object]:
+    """Removes a valid id from the request. An invalid one stays, so that the node refuses it."""
+    if isinstance(request, dict) and is_id(request.get("id")):
+        return {"id": request.pop("id")}
+    return {}

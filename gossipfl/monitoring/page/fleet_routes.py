@@ -1,21 +1,23 @@
 """The routes that show a fleet: the page, its live changes, journals, metrics, and its health."""
 
+from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Final
 
 import attrs
 import trio
 
+from gossipfl.errors import GossipFLError
+from gossipfl.fleet.delivery.orders import Order, parse_order
 from gossipfl.fleet.fleet import Fleet, Labelling, Steering
 from gossipfl.fleet.metrics import CONTENT_TYPE, write_metrics
 from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.view import PROBLEMS
-from gossipfl.monitoring.page.alarm_routes import Obey, alarm_routes
 from gossipfl.monitoring.page.feed import Feed
-from gossipfl.monitoring.page.label_routes import label_routes
 from gossipfl.monitoring.page.messages import (
     CHANGING,
     JSON,
+    Handler,
     Headers,
     Request,
     Response,
@@ -27,7 +29,12 @@ from gossipfl.monitoring.page.messages import (
 )
 from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.monitoring.page.static_files import HTML, read_static_files
-from gossipfl.monitoring.page.steering_routes import Accept, acceptance_routes, steering_routes
+from gossipfl.monitoring.page.steering_routes import (
+    Accept,
+    acceptance_routes,
+    report,
+    steering_routes,
+)
 from gossipfl.monitoring.page.timeline_routes import timeline_routes
 
 # Seconds between two updates of a browser.
@@ -39,6 +46,11 @@ IDLE_S: Final = 15.0
 NOTES_MAX: Final = 200
 # Otherwise nginx would collect changes before it passes them on.
 _LIVE: Final[Headers] = (*CHANGING, ("X-Accel-Buffering", "no"))
+# Returns one sentence about what was done, and raises GossipFLError otherwise.
+_Obey = Callable[[Order], Awaitable[str]]
+# Larger than all Unix times and numbers of labels, and exact as a float.
+_NUMBER_MAX: Final = 1e11
+_Query = Mapping[str, str]
 
 
 class FleetRoutes:
@@ -53,7 +65,7 @@ class FleetRoutes:
         update_s: float = UPDATE_S,
         *,
         labelling: Labelling | None = None,
-        obey: Obey | None = None,
+        obey: _Obey | None = None,
         curves: Routes | None = None,
         answers: Routes | None = None,
         profile: Routes | None = None,
@@ -79,8 +91,8 @@ class FleetRoutes:
         self._offers: dict[str, Routes | None] = {
             "steering": steering_routes(steering) if steering else None,
             "normal": acceptance_routes(accept) if accept else None,
-            "labels": label_routes(labelling) if labelling else None,
-            "alarms": alarm_routes(obey) if obey else None,
+            "labels": _label_routes(labelling) if labelling else None,
+            "alarms": _alarm_routes(obey) if obey else None,
             "curves": curves,
             "answers": answers,
             "profile": profile,
@@ -148,3 +160,77 @@ class FleetRoutes:
         )
         status = HTTPStatus.OK if is_well else HTTPStatus.SERVICE_UNAVAILABLE
         return say(status, describe_fleet(view), *CHANGING)
+
+
+def _alarm_routes(obey: _Obey) -> Routes:
+    """The route that acknowledges and snoozes alarms, and sets maintenance windows.
+
+    The query has `name`, the machine, and the keys of `parse_order`.
+    """
+
+    async def carry_out(given: dict[str, str]) -> str:
+        return await obey(parse_order(given.pop("name", ""), given))
+
+    async def handle(request: Request) -> Response:
+        return await report(carry_out({**request.query}))
+
+    return {("POST", "/alarm"): handle}
+
+
+def _label_routes(labelling: Labelling) -> Routes:
+    """The routes that list, give, correct and withdraw labels. The query has `name`, the machine.
+
+    A table for `PageServer.serve`. `since` and `until` are Unix times.
+    """
+
+    async def show(request: Request) -> Response:
+        try:
+            labels = await labelling.labels(request.query.get("name", ""))
+        except GossipFLError as error:
+            return say(HTTPStatus.CONFLICT, str(error), *CHANGING)
+        return as_json([attrs.asdict(each) for each in labels])
+
+    def give(name: str, query: _Query) -> Awaitable[str]:
+        return labelling.label(name, query.get("word", ""), *_stretch(query))
+
+    def correct(name: str, query: _Query) -> Awaitable[str]:
+        return labelling.correct(name, _label_number(query), query.get("word"), *_stretch(query))
+
+    def withdraw(name: str, query: _Query) -> Awaitable[str]:
+        return labelling.withdraw(name, _label_number(query))
+
+    return {
+        ("GET", "/labels"): show,
+        ("POST", "/label"): _handler(give),
+        ("POST", "/correct"): _handler(correct),
+        ("POST", "/withdraw"): _handler(withdraw),
+    }
+
+
+def _handler(begin: Callable[[str, _Query], Awaitable[str]]) -> Handler:
+    async def handle(request: Request) -> Response:
+        try:
+            change = begin(request.query.get("name", ""), request.query)
+        except ValueError:
+            rule = "since and until must be Unix times, and number that of a label in /labels"
+            return say(HTTPStatus.BAD_REQUEST, rule)
+        return await report(change)
+
+    return handle
+
+
+def _stretch(query: _Query) -> tuple[float | None, float | None]:
+    since = query.get("since")
+    until = query.get("until")
+    return _bounded(float(since)) if since else None, _bounded(float(until)) if until else None
+
+
+def _label_number(query: _Query) -> int:
+    return int(_bounded(int(query.get("number", ""))))
+
+
+def _bounded(number: float) -> float:
+    """Raises ValueError, also for NaN."""
+    if not 0 <= number < _NUMBER_MAX:
+        raise ValueError(number)
+    return number

@@ -14,6 +14,7 @@ from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.vitals import NEIGHBOUR_BYTES
 from gossipfl.gossip.links.dialler import Dialler
 from gossipfl.gossip.links.direct_links import DirectLinks
+from gossipfl.gossip.links.handshake import Handshakes
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.links.relaying import Relaying
 from gossipfl.gossip.links.spreading import Spreading
@@ -23,7 +24,6 @@ from gossipfl.jobs.topics.definitions import DefinitionTopic
 from gossipfl.jobs.topics.revocations import RevocationTopic
 from gossipfl.monitoring.alarms.link import is_local, is_plain
 from gossipfl.operator.viewer.delivery import Delivery
-from gossipfl.operator.viewer.handshakes import ViewerHandshakes
 from gossipfl.operator.viewer.labelling import RemoteLabelling
 from gossipfl.operator.viewer.offers import Offers, Standing
 from gossipfl.operator.viewer.receipts import Receipts, read_receipt
@@ -48,6 +48,7 @@ from gossipfl.protocol.wire.messages import (
 from gossipfl.protocol.wire.relay import RelayClose, RelayFrame, RelayOpen
 from gossipfl.protocol.wire.releases import KnownRelease, PartsWanted, ReleaseUpdate
 from gossipfl.protocol.wire.viewing import LabelAnswer, Report, ReportWanted
+from gossipfl.runtime.context import Context
 from gossipfl.runtime.service import running
 from gossipfl.transports.interfaces import outward_addresses
 from gossipfl.transports.secure import SecureLink
@@ -61,6 +62,38 @@ ASK_S: Final = 600.0
 ASK_AGAIN_S: Final = 10.0
 # Records to keep, to find the cluster after a restart.
 STORED_MAX: Final = 64
+
+
+class _ViewerHandshakes(Handshakes):
+    """Keeps a viewer from opening two links to one member at once.
+
+    A viewer can know one member from --peer, from mDNS and from a record, and dials all three.
+
+    Each end keeps the link that it has seen last. With another order at each end, both would be
+    lost. So only the first handshake wishes for a link, and the others are probes.
+    """
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        # By the member's key: the hash of the handshake that has wished for a link, and its time.
+        self._chosen: dict[bytes, tuple[bytes, float]] = {}
+
+    def is_chosen(self, link: SecureLink[Certificate]) -> bool:
+        """Whether the member takes this link for more than a probe."""
+        return self._chosen.get(link.remote_static, (b"",))[0] == link.handshake_hash
+
+    def release(self, link: SecureLink[Certificate]) -> None:
+        """The link has ended."""
+        if self.is_chosen(link):
+            del self._chosen[link.remote_static]
+
+    def _wish_for(self, link: SecureLink[Certificate], wish: Wish) -> Wish:
+        _, chosen_s = self._chosen.get(link.remote_static, (b"", -math.inf))
+        is_recent = trio.current_time() - chosen_s < self._context.config.handshake_timeout_s
+        if wish is Wish.PROBE or is_recent:
+            return Wish.PROBE
+        self._chosen[link.remote_static] = link.handshake_hash, trio.current_time()
+        return wish
 
 
 class Links:
@@ -88,7 +121,7 @@ class Links:
             lambda _: True,
             self.mesh.announce_change,
         )
-        self.handshakes = ViewerHandshakes(context)
+        self.handshakes = _ViewerHandshakes(context)
         self.relaying = Relaying(context, self.mesh)
         self.records: dict[Id, Record] = {}
         self.reports: dict[Id, Standing] = {}

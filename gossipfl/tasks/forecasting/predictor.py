@@ -7,17 +7,18 @@ from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 import numpy as np
-from attrs import evolve
+from attrs import define, evolve, field
 from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TaskState, TrainedModel
+from gossipfl.common.arrays import Float64Array, pack_floats, unpack_floats
 from gossipfl.data.cells.zones import local_offsets, steps_at
 from gossipfl.data.schema import Schema
 from gossipfl.errors import DataError, StateError, TooFewRows
+from gossipfl.learning.own.gain import node_gain
 from gossipfl.learning.verdicts import Gain
 from gossipfl.tasks.forecasting.builder import table_series
 from gossipfl.tasks.forecasting.forecasts import Forecast, baseline_after, baseline_errors, forecast
-from gossipfl.tasks.forecasting.gain import restore_gain
 from gossipfl.tasks.forecasting.intervals import LEVEL
 from gossipfl.tasks.forecasting.outlook import history_s
 from gossipfl.tasks.forecasting.past_errors import PARTS, restore
@@ -33,6 +34,77 @@ MORE_ROUNDS: Final = 1.2
 # Seconds after which the errors of the baseline on the device's own readings are counted again.
 BASELINE_S: Final = 86_400.0
 
+# Two weeks of hours.
+STEPS_MAX: Final = 336
+
+
+def _no_steps() -> Float64Array:
+    return np.zeros((2, 0))
+
+
+@define(eq=False)
+class _RecentGain:
+    """Scores one forecast at a time, so that each step counts once. Forecasts are made before
+    their readings exist, so the network cannot have learnt these.
+
+    errors: f64[2, n], of the newest steps with the network and without it.
+    waiting: f64[2, steps], the values of the forecast that is not over yet.
+    first: its first slot, as in `Series`.
+    scored: the number of steps since the node's start.
+    """
+
+    errors: Float64Array = field(factory=_no_steps)
+    waiting: Float64Array = field(factory=_no_steps)
+    first: int = 0
+    scored: int = 0
+
+    def add(self, found: Forecast, first: int) -> None:
+        """Remember a forecast, unless another one waits.  first: its first slot."""
+        if not self.waiting.size or first <= self.first:  # a clock can have been set back
+            self.waiting = np.stack([found.values, found.alone])
+            self.first = first
+
+    def compare(self, series: Series) -> None:
+        """Score the waiting forecast if its steps are over."""
+        start = self.first - series.first
+        end = start + self.waiting.shape[1]
+        if not self.waiting.size or end > series.newest + 1:
+            return
+        if start >= 0:
+            truth = series.values[start:end]
+            errors = (self.waiting - truth)[:, np.isfinite(truth)]
+            self.errors = np.hstack([self.errors, errors])[:, -STEPS_MAX:]
+            self.scored += errors.shape[1]
+        self.waiting = _no_steps()
+
+    def gain(self, unit: str) -> Gain:
+        together, alone = np.square(self.errors)
+        window = max(1, self.scored / STEPS_MAX)
+        return node_gain(together, alone, is_share=False, unit=unit, basis="last", window=window)
+
+    def encode(self) -> tuple[bytes, bytes, int]:
+        """Plain values, for the next start."""
+        return pack_floats(self.errors), pack_floats(self.waiting), self.first
+
+
+def _restore_gain(stored: Any) -> _RecentGain:
+    """The reverse of `encode`. Anything else gives an empty one.
+
+    Only forecasts count that were made before their readings existed, and each step is scored once.
+    """
+    try:
+        errors, waiting, first = stored
+        return _RecentGain(_unpack(errors), _unpack(waiting), int(first))
+    except ValueError, TypeError, OverflowError:
+        return _RecentGain()
+
+
+def _unpack(packed: bytes) -> Float64Array:
+    values = unpack_floats(packed).astype(np.float64).reshape(2, len(packed) // 8)
+    if not np.isfinite(values).all():
+        raise ValueError("errors are finite")
+    return values
+
 
 class Forecaster(Predictor):
     """Its newest row is the newest reading."""
@@ -41,7 +113,7 @@ class Forecaster(Predictor):
         super().__init__(setup)
         stored = setup.kept.get(KEPT)
         self._errors = restore(stored, self._schema)
-        self._gain = restore_gain(stored[PARTS:] if isinstance(stored, list | tuple) else None)
+        self._gain = _restore_gain(stored[PARTS:] if isinstance(stored, list | tuple) else None)
         self._read: Mapping[str, object] = {}
         self._read_s = -math.inf
         self._rounds = 0

@@ -1,14 +1,19 @@
 """Opens links to peers behind a web server."""
 
 import ssl
+from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
+from urllib.parse import unquote, urlsplit
 
+import h11
 import trio
+from attrs import field, frozen
 
-from gossipfl.errors import Unreachable
+from gossipfl.errors import ConfigError, Unreachable
+from gossipfl.transports.address import format_address
 from gossipfl.transports.base import Link, Traffic
 from gossipfl.transports.tcp import (
     GONE,
@@ -17,11 +22,11 @@ from gossipfl.transports.tcp import (
     connect,
     local_host,
     reason_of,
+    send_all,
 )
 from gossipfl.transports.web.address import WebAddress
-from gossipfl.transports.web.proxy import Proxy, open_tunnel, proxy_for
 from gossipfl.transports.web.tls import TlsStream, make_context, make_pinning_context
-from gossipfl.transports.web.websocket import FORBIDDEN, SWITCHED, WebSocketLink
+from gossipfl.transports.web.websocket import FORBIDDEN, SWITCHED, USER_AGENT, WebSocketLink
 
 # Remedies by OpenSSL's error number (x509_vfy.h).
 _CERTIFICATES: Final = {
@@ -47,6 +52,95 @@ _STATUS: Final = {
     426: _UPGRADE,
     **dict.fromkeys((502, 503, 504), _BEHIND),
 }
+
+# For proxies.
+_PORTS: Final = {"http": 80, "https": 443}
+_HEAD_BYTES: Final = 4096
+NEEDS_PASSWORD: Final = 407
+
+
+@frozen
+class _Proxy:
+    """The proxy of the environment.
+
+    credentials: encoded for HTTP's basic authentication; empty if there are none.
+    """
+
+    host: str
+    port: int
+    has_tls: bool
+    credentials: bytes = field(repr=False)
+
+    @property
+    def address(self) -> str:
+        """Host and port, without credentials."""
+        return format_address(self.host, self.port)
+
+
+def proxy_for(host: str, port: int) -> _Proxy | None:
+    """The proxy for this host, or None, for example if NO_PROXY contains it.
+
+    Raises ConfigError if HTTPS_PROXY is invalid. The error does not show its value, which can
+    contain a password.
+    """
+    from urllib.request import getproxies, proxy_bypass  # 2 MB, which http:// does not need
+
+    named = getproxies()
+    text = named.get("https") or named.get("all")
+    if not text or proxy_bypass(format_address(host, port)):
+        return None
+    try:
+        parts = urlsplit(text if "://" in text else f"http://{text}")
+        host, port = parts.hostname or "", parts.port or _PORTS[parts.scheme]
+    except ValueError, KeyError:
+        host = ""
+    if not host or parts.scheme not in _PORTS:
+        raise ConfigError(
+            "HTTPS_PROXY is not a valid address: write http://HOST:PORT or https://HOST:PORT"
+        )
+    user = f"{unquote(parts.username or '')}:{unquote(parts.password or '')}"
+    credentials = b64encode(user.encode()) if parts.username else b""
+    return _Proxy(host, port, parts.scheme == "https", credentials)
+
+
+async def _open_tunnel(
+    stream: Stream, traffic: Traffic, proxy: _Proxy, host: str, port: int
+) -> None:
+    """Request a connection to a host from the proxy at the other end of the stream.
+
+    Raises Unreachable if the proxy refuses.
+    """
+    target = format_address(host, port)
+    headers = [(b"Host", target.encode()), USER_AGENT]
+    if proxy.credentials:
+        headers.append((b"Proxy-Authorization", b"Basic " + proxy.credentials))
+    http = h11.Connection(h11.CLIENT)
+    request = h11.Request(method=b"CONNECT", target=target.encode(), headers=headers)
+    asked = http.send(request) or b""
+    traffic.sent_bytes += len(asked)
+    await send_all(stream, asked)
+    try:
+        while (event := http.next_event()) is h11.NEED_DATA:
+            data = await stream.read(_HEAD_BYTES)
+            traffic.received_bytes += len(data)
+            http.receive_data(data)
+    except h11.RemoteProtocolError as error:
+        raise Unreachable(f"proxy {proxy.address} gives no valid HTTP response: {error}") from error
+    if isinstance(event, h11.Response) and not 200 <= event.status_code < 300:
+        raise Unreachable(_refusal(proxy, target, event))
+    if not isinstance(event, h11.Response) or http.trailing_data[0]:  # TLS servers wait for us
+        raise Unreachable(f"proxy {proxy.address} gives no valid HTTP response to CONNECT {target}")
+
+
+def _refusal(proxy: _Proxy, target: str, answer: h11.Response) -> str:
+    status = f"{answer.status_code} {answer.reason.decode('ascii', 'replace')[:60]}".strip()
+    if answer.status_code == NEEDS_PASSWORD:
+        remedy = "set HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT"
+    elif answer.status_code >= 500:
+        remedy = "the proxy does not reach that host: check its name"
+    else:
+        remedy = "ask its administrator to allow this host, or name the host in NO_PROXY"
+    return f"proxy {proxy.address} refuses to connect to {target} ({status}): {remedy}"
 
 
 class OtherCertificate(Unreachable):
@@ -112,13 +206,13 @@ class WebClient:
             raise
 
     async def _open(
-        self, stream: Stream, traffic: Traffic, proxy: Proxy | None, named: WebAddress
+        self, stream: Stream, traffic: Traffic, proxy: _Proxy | None, named: WebAddress
     ) -> Stream:
         """A stream to the web server, through `stream`, which leads to it or to the proxy."""
         if proxy is not None:
             if proxy.has_tls:
                 stream = await self._start_tls(stream, traffic, proxy.host, None)
-            await open_tunnel(stream, traffic, proxy, named.host, named.port)
+            await _open_tunnel(stream, traffic, proxy, named.host, named.port)
         if not named.has_tls:
             return stream
         return await self._start_tls(stream, traffic, named.host, self._fingerprint)

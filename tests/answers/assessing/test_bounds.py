@@ -5,8 +5,7 @@ import pytest
 
 import gossipfl
 from gossipfl.answers.assessing.assessment import assess
-from gossipfl.answers.assessing.bounds import Ends, find_bounds
-from gossipfl.answers.assessing.measuring import Met, within_limits
+from gossipfl.answers.assessing.measuring import Ends, Met, find_bounds, within_limits
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.steps import UNLIMITED

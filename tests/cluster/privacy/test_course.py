@@ -13,10 +13,12 @@ from gossipfl.cluster.privacy.course import (
     MEMBERS_MAX,
     SALT_BYTES,
     Course,
+    covariance,
+    exposure,
+    partner_graph,
     plan_course,
     read_course,
 )
-from gossipfl.cluster.privacy.partners import covariance, exposure, partner_graph
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
 from gossipfl.cluster.releases.publishing import compose_course
 from gossipfl.cluster.releases.release import sign_release

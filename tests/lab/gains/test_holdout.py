@@ -6,8 +6,8 @@ import pytest
 import gossipfl
 from gossipfl.common.options import read_options
 from gossipfl.errors import DataError
+from gossipfl.lab.gains.cases import train_alone
 from gossipfl.lab.gains.fleet import Fleet, read_fleet
-from gossipfl.lab.gains.training import train_alone
 from gossipfl.offline_training.spec import TrainSpec
 from tests.lab.gains.device_files import home, hours, pump, write_folder, write_table
 

@@ -7,11 +7,10 @@ import pytest
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.answers.record import Record
 from gossipfl.learning.answers.scoring import Scorer
-from gossipfl.learning.own.ensemble import Change, Evidence, fit_ensemble
+from gossipfl.learning.own.ensemble import Change, Evidence, find_offset, fit_ensemble
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import OwnModel, Term
 from gossipfl.learning.own.regression import robust_weights
-from gossipfl.learning.own.sensor import find_offset
 from gossipfl.learning.own.training import Moment, OwnTraining, Terms
 from gossipfl.learning.own.twin import fit_twin
 from gossipfl.learning.own.unmet.keeping import Elsewhere

@@ -4,7 +4,7 @@ import attrs
 import numpy as np
 import pytest
 
-from gossipfl.learning.own import fitting, head, tied
+from gossipfl.learning.own import fitting, tied
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.twin import fit_twin
@@ -40,7 +40,7 @@ def accuracy(rows, shared, law):
 def fit_head(rows, shared):
     common = Term.of(SPEC, shared)
     no_votes = Term.linear(common.slopes, 0 * common.offsets)
-    (fitted,) = head.Head(common, rows, PIECES).fit([no_votes], np.ones((1, len(rows))))
+    (fitted,) = tied._Head(common, rows, PIECES).fit([no_votes], np.ones((1, len(rows))))
     return fitted.heads - common.heads
 
 
@@ -76,7 +76,7 @@ def test_the_head_gives_many_rows_the_sharp_borders_of_the_shared_model(monkeypa
     shared = learnt(rows_of(3000, 0, law))
     rows = rows_of(1000, 1, law)
     with_head = 1 - accuracy(rows, shared, law)
-    monkeypatch.setattr(head, "WEIGHT_PENALTY", 1e9)
+    monkeypatch.setattr(tied, "WEIGHT_PENALTY", 1e9)
     assert with_head < 0.9 * (1 - accuracy(rows, shared, law))
 
 
@@ -179,7 +179,7 @@ def test_its_own_kind_of_a_fault_does_not_cost_a_device_that_of_others():
 def test_heads_that_are_fitted_together_equal_those_fitted_alone():
     rows = rows_of(60, 1)
     common = Term.of(SPEC, learnt(rows_of(3000, 0)))
-    heads = head.Head(common, rows, PIECES)
+    heads = tied._Head(common, rows, PIECES)
     votes = [Term.linear(common.slopes + slope, common.offsets) for slope in (0.0, 0.1, 0.2)]
     weights = np.array([np.ones(len(rows)), rows.targets[:, 0] < 3, np.zeros(len(rows))])
     together = heads.fit(votes, weights)

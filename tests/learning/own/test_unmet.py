@@ -7,8 +7,7 @@ from gossipfl.learning.own.fitting import fit_own
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.networks import train_network
 from gossipfl.learning.own.own_model import Term
-from gossipfl.learning.own.unmet.classes import distil_classes
-from gossipfl.learning.own.unmet.keeping import Elsewhere
+from gossipfl.learning.own.unmet.keeping import Elsewhere, distil_classes
 from gossipfl.learning.own.unmet.rare import find_handicaps, lean_on_shared
 from gossipfl.learning.own.unmet.values import keep_values
 from gossipfl.learning.trainer.model_rows import ModelRows

@@ -17,11 +17,10 @@ from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.trainer.execution import predict
-from gossipfl.microcontrollers.gateway.boards import Boards
 from gossipfl.microcontrollers.gateway.gateway import Gateway
 from gossipfl.microcontrollers.gateway.handover import hand_over, take_over
 from gossipfl.microcontrollers.gateway.register import Register
-from gossipfl.microcontrollers.gateway.seat import HostedBoard
+from gossipfl.microcontrollers.gateway.seat import Boards, HostedBoard
 from gossipfl.microcontrollers.gateway.service import KEPT
 from gossipfl.microcontrollers.gateway.settings import load_settings
 from gossipfl.microcontrollers.gateway.suitability import plan_for

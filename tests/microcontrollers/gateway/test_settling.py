@@ -15,9 +15,8 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.transforms.pipeline import own_scale
-from gossipfl.microcontrollers.gateway.boards import Boards
 from gossipfl.microcontrollers.gateway.register import Register
-from gossipfl.microcontrollers.gateway.seat import LESS_EXACT, note_on
+from gossipfl.microcontrollers.gateway.seat import LESS_EXACT, Boards, note_on
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.microcontrollers.header import DeviceFacts
 from gossipfl.tasks.manifests import make_manifest

@@ -7,8 +7,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.learning.rehearsal.encoding import SummaryCodec
 from gossipfl.learning.rehearsal.memory import PAST_MAX
-from gossipfl.microcontrollers.gateway.summaries.publisher import ChipMemory
-from gossipfl.microcontrollers.gateway.summaries.survey import PAUSE_ROUNDS, Survey
+from gossipfl.microcontrollers.gateway.summaries.publisher import PAUSE_ROUNDS, ChipMemory, Survey
 from gossipfl.protocol.devices.messages import NO_SUMMARY, SummaryPart
 
 CODEC = SummaryCodec(Schema(columns=("speed",), target=("flow",), values=1, target_scale=((0, 1),)))

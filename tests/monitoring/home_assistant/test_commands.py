@@ -4,7 +4,7 @@ import pytest
 
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.label_entities import label_values
-from gossipfl.monitoring.home_assistant.commands import parse_command
+from gossipfl.monitoring.home_assistant.shown import parse_command
 from gossipfl.tasks.teaching.labels import Fault
 
 

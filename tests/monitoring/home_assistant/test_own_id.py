@@ -6,7 +6,7 @@ from itertools import permutations
 import pytest
 
 from gossipfl.fleet.home_assistant import Topics, describe
-from gossipfl.monitoring.home_assistant.own_id import OwnId
+from gossipfl.monitoring.home_assistant.shown import OwnId
 from gossipfl.protocol.devices.mqtt import Published
 from gossipfl.tasks.live.live_task import LiveTask
 

@@ -10,9 +10,8 @@ from gossipfl.fleet.timeline import POINTS_MAX, Timeline
 from gossipfl.fleet.view import Alarm, Condition
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.learning.verdicts import Gain
-from gossipfl.monitoring.page.fleet_gain import judge_cluster
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
-from gossipfl.monitoring.page.timeline_routes import describe_timeline
+from gossipfl.monitoring.page.timeline_routes import describe_timeline, judge_cluster
 from tests.monitoring.page.browser import PROGRAM, open_browser
 from tests.monitoring.page.client import serving
 from tests.monitoring.page.standin import NOW_S, StandIn, make_device

@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.protocol.compression.delta import Delta
+from gossipfl.protocol.coordinator.coordinator import ServerOptimizer
 from gossipfl.protocol.coordinator.names import NAMES
-from gossipfl.protocol.coordinator.optimizers import ServerOptimizer
 from gossipfl.protocol.coordinator.rules import Mean, make_rule
 
 SIZE = 12

@@ -8,9 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossipfl.protocol.compression.delta import Delta
-from gossipfl.protocol.gossip.distances import MEMORY, SLACK, Distances
 from gossipfl.protocol.gossip.pull_sketch import LINKS_MAX
-from gossipfl.protocol.gossip.robust_mixing import RobustMixing
+from gossipfl.protocol.gossip.robust_mixing import DISTANCE_MEMORY, SLACK, Distances, RobustMixing
 from tests.protocol.gossip.pair import SIZE, End, make_pair
 
 
@@ -58,7 +57,7 @@ def test_a_link_without_exchanges_is_not_an_outlier():
 def test_newer_distances_have_more_weight():
     distances = known(4.0)
     distances.note(b"\0", 8.0)
-    assert distances.means == {b"\0": 4 * MEMORY + 8 * (1 - MEMORY)}
+    assert distances.means == {b"\0": 4 * DISTANCE_MEMORY + 8 * (1 - DISTANCE_MEMORY)}
 
 
 def test_only_the_links_used_last_are_kept():

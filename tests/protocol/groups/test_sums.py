@@ -6,9 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.protocol.groups.directions import Directions
 from gossipfl.protocol.groups.masks import LEVELS, bits_for, pack_numbers, unpack_numbers
-from gossipfl.protocol.groups.session import Session
+from gossipfl.protocol.groups.session import Directions, Session
 from gossipfl.protocol.wire.groups import SIZE_MAX, SIZE_MIN, GroupBegin, GroupSum
 from tests.protocol.groups.group import Group, make_terms, summary
 

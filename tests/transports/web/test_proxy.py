@@ -14,7 +14,7 @@ from gossipfl.errors import ConfigError, Unreachable
 from gossipfl.transports.address import parse_address
 from gossipfl.transports.base import Link
 from gossipfl.transports.tcp import TcpTransport
-from gossipfl.transports.web.proxy import proxy_for
+from gossipfl.transports.web.client import proxy_for
 from gossipfl.transports.web.server import WebServer
 from gossipfl.transports.web.transport import WebTransport
 from tests.equipment.mosquitto import Certificates

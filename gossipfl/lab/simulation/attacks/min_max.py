@@ -1,6 +1,6 @@
 """Min-Max (Shejwalkar and Houmansadr 2021): as harmful as possible without being an outlier.
 
-It is the attack of members that know how open clusters compare models (gossip/distances.py).
+It is the attack of members that know how open clusters compare models (gossip/robust_mixing.py).
 """
 
 import numpy as np

@@ -4,10 +4,11 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
+import attrs
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, solve_ridge
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.learning.models.sequential import VALUE_LOSSES
 from gossipfl.learning.own.choice import wrong_classes
@@ -15,7 +16,6 @@ from gossipfl.learning.own.history import History
 from gossipfl.learning.own.own_model import Term, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.small_classes import can_refit
-from gossipfl.learning.own.unmet.classes import distil_classes
 from gossipfl.learning.own.unmet.credible import (
     find_known,
     find_learnt,
@@ -23,9 +23,22 @@ from gossipfl.learning.own.unmet.credible import (
     has_news,
     knows_values,
 )
-from gossipfl.learning.own.unmet.probes import draw_between, draw_probes, draw_ranges, quantiles_of
-from gossipfl.learning.own.unmet.rare import find_handicaps, find_rare, keep_rare, lean_on_shared
+from gossipfl.learning.own.unmet.probes import (
+    are_apart,
+    draw_between,
+    draw_probes,
+    draw_ranges,
+    quantiles_of,
+)
+from gossipfl.learning.own.unmet.rare import (
+    LOST_SHARE,
+    find_handicaps,
+    find_rare,
+    keep_rare,
+    lean_on_shared,
+)
 from gossipfl.learning.own.unmet.values import keep_values
+from gossipfl.learning.report import probabilities
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.rehearsed import joined
 
@@ -33,6 +46,18 @@ DRAWN_ROWS_MAX: Final = 256
 # A former model teaches while it has at most this share of the own rows more wrong than the shared
 # one. A model that lacks the classes of others has it easier there.
 WRONG_SHARE: Final = 0.15
+
+# For `distil_classes`.
+# Where classes overlap, their frequencies on the device decide. So a drawn row counts only if
+# the shared model is this sure of it, and if it lies apart from the own rows.
+# Weight decay keeps a small cluster below 0.9 even where it is always right.
+SURE: Final = 0.75
+# In logits.
+LEAD: Final = 1.0
+# Of all own rows, where all drawn ones have 1.
+OWN_WEIGHT: Final = 4.0
+PENALTY: Final = 1e-3
+PASSES: Final = 30
 
 
 @frozen(eq=False)
@@ -232,3 +257,73 @@ def _is_as_good(former: Term, shared: Term | None, own: Term, sample: ModelRows)
 
 def _some(rows: ModelRows) -> ModelRows:
     return rows.take(slice(None, None, math.ceil(len(rows) / DRAWN_ROWS_MAX)))
+
+
+def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
+    """Distil the shared model's confident classes into an extra output layer of the own model.
+
+    A further head on the teacher's hidden units minimises a squared hinge loss: drawn rows gain a
+    lead for their class, and the own rows keep the lead of their answer.
+
+    Returns `own` if that is not needed. The shared model must have a hidden layer.
+    """
+    drawn = drawn.take(np.flatnonzero(are_apart(drawn.features, sample.features)))
+    if not drawn:
+        return own
+    classes = drawn.targets[:, 0].astype(np.int64)
+    beliefs = probabilities(shared.outputs(drawn.features).astype(np.float32))
+    is_known = beliefs[np.arange(len(classes)), classes] > SURE
+    at_drawn = own.outputs(drawn.features)
+    is_lost = is_known & (at_drawn.argmax(1) != classes)
+    if (np.bincount(classes, is_lost) <= LOST_SHARE * np.bincount(classes)).all():
+        return own
+
+    at_own = own.outputs(sample.features)
+    outputs = np.concatenate([at_own, at_drawn[is_known]])
+    answers = np.concatenate([at_own.argmax(1), classes[is_known]])
+    wanted, _ = _find_leads(outputs, answers)
+    wanted[len(sample) :] = LEAD
+    weights = np.full(len(outputs), 1 / len(drawn))
+    weights[: len(sample)] = OWN_WEIGHT / len(sample)
+    parts = sample.features, drawn.features[is_known]
+    units = np.concatenate([*map(shared.hidden, parts)], dtype=np.float64)
+    heads, offsets = _fit_head(units, outputs, answers, wanted, weights)
+    return Term.sum([own, attrs.evolve(shared, heads=heads, offsets=offsets)])
+
+
+def _fit_head(
+    units: Float64Array,
+    outputs: Float64Array,
+    answers: IndexArray,
+    wanted: Float64Array,
+    weights: Float64Array,
+) -> tuple[Float64Array, Float64Array]:
+    """Heads f64[classes, units] and offsets f64[classes] that give each answer its wanted lead.
+
+    Each pass raises the leads that fall short, and fits the result by least squares.
+    """
+    middle = units.mean(0)
+    spread = math.sqrt(units.var(0).mean()) or 1.0
+    values = np.column_stack([(units - middle) / spread, np.ones(len(units))])
+    weighted = values.T * weights
+    projection = solve_ridge(weighted @ values, weighted, PENALTY)
+    rows = np.arange(len(units))
+    coefficients = np.zeros((len(weighted), outputs.shape[1]))
+    for _ in range(PASSES):
+        added = values @ coefficients
+        leads, rivals = _find_leads(outputs + added, answers)
+        deficits = np.maximum(wanted - leads, 0)
+        added[rows, answers] += deficits / 2
+        added[rows, rivals] -= deficits / 2
+        coefficients = projection @ added
+    heads = coefficients[:-1].T / spread
+    return heads, coefficients[-1] - heads @ middle
+
+
+def _find_leads(outputs: Float64Array, answers: IndexArray) -> tuple[Float64Array, IndexArray]:
+    """The lead f64[n] of each answer over the strongest other class, and that class."""
+    rows = np.arange(len(outputs))
+    others = outputs.copy()
+    others[rows, answers] = -np.inf
+    rivals = others.argmax(1)
+    return outputs[rows, answers] - outputs[rows, rivals], rivals

@@ -9,6 +9,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.time_units import DAY_S
+from gossipfl.tasks.anomaly_detection.detectors.averages import LONG
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     ACCEPTED_SCORE,
     FROZEN,
@@ -16,6 +17,7 @@ from gossipfl.tasks.anomaly_detection.detectors.detector import (
     SILENT,
     UNLIMITED,
     Scores,
+    vector,
 )
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     Layout,
@@ -25,11 +27,13 @@ from gossipfl.tasks.anomaly_detection.detectors.normal import (
 )
 from gossipfl.tasks.anomaly_detection.detectors.relations import Relations
 from gossipfl.tasks.anomaly_detection.detectors.state_search import COLUMNS_MAX
-from gossipfl.tasks.anomaly_detection.siblings.loads import Loads, find_loads
-from gossipfl.tasks.anomaly_detection.siblings.prior import find_prior
+from gossipfl.tasks.anomaly_detection.readings import lasts
+from gossipfl.tasks.anomaly_detection.siblings.prior import Prior, find_prior
 from gossipfl.tasks.anomaly_detection.siblings.statistics import (
     decode_statistics,
     measure_statistics,
+    regressions,
+    spread,
 )
 
 # From this age on, a machine takes nothing from its siblings. Two weeks can lack some hours.
@@ -42,6 +46,86 @@ READINGS_MAX: Final = 2**17
 BACK_MIN: Final = 3
 # A machine differs from its siblings from this `Prior.misfit` on.
 MISFIT_MAX: Final = 2.0
+
+# For `_Loads`.
+# A sibling has met the readings within this number of deviations from its mean.
+REACH: Final = 3.0
+# A reading is new to a machine beyond its range, or this number of deviations from its mean.
+RARE: Final = 2.5
+# A machine is like a sibling if its rows keep that one's relations within this number of spreads.
+ALIKE: Final = 2.0
+# A row keeps the relations within this number of spreads.
+FITS: Final = 3.0
+# A load moves several columns. One alone is a fault.
+MOVED_MIN: Final = 2
+
+
+@attrs.frozen(kw_only=True, eq=False)
+class _Loads:
+    """Finds the rows of a load or a season that is new to a machine, and usual for its siblings.
+
+    low, high: f32[c], what most siblings have met. It is empty where the machine differs.
+
+    tolerance: f32[2, c], for the `Relations.residuals` of such a load, in the columns' units.
+    weights, intercepts: f32[2, c, c] and f32[2, c], the mean of the siblings' `regressions`.
+    """
+
+    low: Float32Array = attrs.field(converter=vector)
+    high: Float32Array = attrs.field(converter=vector)
+    tolerance: Float32Array = attrs.field(converter=vector)
+    weights: Float32Array = attrs.field(converter=vector)
+    intercepts: Float32Array = attrs.field(converter=vector)
+
+    def explained(
+        self, readings: Float32Array, relations: Relations, normal: NormalReadings
+    ) -> Mask:
+        """bool[n, c]: the columns of successive rows f32[n, w] that such a load has moved.
+
+        relations: those of the prior.  normal: the machine's own detectors.
+        """
+        own = readings[:, : len(self.low)]
+        is_new = np.abs(normal.limits.beyond(readings)[:, : len(self.low)]) > 0
+        if normal.relations is not None:  # their fit takes the first day of a season for outliers
+            is_new |= np.abs(own - normal.relations.mean) > RARE * normal.relations.deviation
+        is_met = (self.low <= own) & (own <= self.high)
+        is_moved = is_new & is_met
+        is_moved &= is_moved.sum(axis=1, keepdims=True) >= MOVED_MIN
+        residuals = np.abs(relations.residuals(readings)) * relations.units
+        # If a relation is curved, only the siblings' line leads to their season.
+        theirs = (np.nan_to_num(own) @ self.weights).swapaxes(0, 1) - self.intercepts
+        residuals = np.minimum(residuals, np.abs(theirs))
+        fits = np.asarray((residuals <= self.tolerance).all(axis=(1, 2)))
+        # Averages and forecasts still show a load when it has ended.
+        was_moved = np.stack([lasts(column, LONG) for column in is_moved.T], axis=1)
+        return np.asarray(was_moved & is_met & fits[:, None])
+
+
+def _find_loads(prior: Prior) -> _Loads:
+    """The loads that more than half of the siblings have met, in the columns that are alike."""
+    lows = []
+    highs = []
+    tolerances = []
+    slopes = []
+    intercepts = []
+    for sibling in prior.siblings:
+        weights = regressions(sibling.covariance, prior.causes)
+        spreads = sibling.spreads(weights)
+        own = spread((prior.rows - sibling.mean) @ weights)
+        is_alike = (own <= ALIKE * spreads).all(axis=0)
+        lows.append(np.where(is_alike, sibling.mean - REACH * sibling.deviation, UNLIMITED))
+        highs.append(np.where(is_alike, sibling.mean + REACH * sibling.deviation, -UNLIMITED))
+        tolerances.append(FITS * spreads)
+        slopes.append(weights)
+        intercepts.append(sibling.mean @ weights)
+    to_all_columns = prior.widened(np.eye(len(prior.causes)), 0)
+    majority = len(prior.siblings) // 2
+    return _Loads(
+        low=prior.widened(np.sort(lows, axis=0)[majority], UNLIMITED),
+        high=prior.widened(np.sort(highs, axis=0)[-1 - majority], -UNLIMITED),
+        tolerance=prior.widened(np.median(tolerances, axis=0), UNLIMITED),
+        weights=to_all_columns.T @ np.mean(slopes, axis=0) @ to_all_columns,
+        intercepts=prior.widened(np.mean(intercepts, axis=0), 0),
+    )
 
 
 class Guidance:
@@ -58,7 +142,7 @@ class Guidance:
         self.relations: Relations | None = None
         self.differs = False
         self._columns = min(columns, COLUMNS_MAX)
-        self._loads: Loads | None = None
+        self._loads: _Loads | None = None
         self._fitting = 0
         self._shared_s = -math.inf
 
@@ -88,7 +172,7 @@ class Guidance:
         siblings = [decode_statistics(packed, self._columns) for packed in self.siblings]
         prior = find_prior(*self._related(lanes, layout), days, siblings) if siblings else None
         self.relations = prior.relations() if prior else None
-        self._loads = find_loads(prior) if prior else None
+        self._loads = _find_loads(prior) if prior else None
         self._fitting = len(prior.siblings) if prior else 0
         if siblings:
             self.differs = prior is None or prior.misfit > MISFIT_MAX
@@ -170,7 +254,7 @@ class Guidance:
         if prior:
             relations, loads = prior
             self.relations = of_fields(Relations, relations)
-            self._loads = of_fields(Loads, loads)
+            self._loads = of_fields(_Loads, loads)
 
 
 def only_guided(factors: Float64Array) -> Float64Array:

@@ -9,10 +9,16 @@ from attrs import Factory, asdict, astuple, define, evolve, frozen
 
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.lab.gains.cases import Holdouts, every_second, with_newcomers
+from gossipfl.lab.gains.cases import (
+    Holdouts,
+    every_second,
+    train_alone,
+    train_pooled,
+    train_together,
+    with_newcomers,
+)
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.gains.protected import with_protection
-from gossipfl.lab.gains.training import train_alone, train_pooled, train_together
 from gossipfl.tasks.forecasting.forecasts import forecast
 from gossipfl.tasks.forecasting.holdout import ForecastHoldout
 from gossipfl.tasks.holdout import Holdout

@@ -15,8 +15,7 @@ import numpy as np
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.accountant import best_attack, epsilon_of
-from gossipfl.cluster.privacy.course import plan_course
-from gossipfl.cluster.privacy.partners import covariance
+from gossipfl.cluster.privacy.course import covariance, plan_course
 from gossipfl.cluster.privacy.terms import Privacy, parse_privacy
 from gossipfl.common.options import read_options
 from gossipfl.data.datasets.named import find_file

@@ -16,13 +16,13 @@ from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProf
 from gossipfl.tasks.anomaly_detection.detectors.peers import find_difference, typical
 from gossipfl.tasks.anomaly_detection.detectors.states import States
 from gossipfl.tasks.anomaly_detection.fitting import normal_readings
-from gossipfl.tasks.anomaly_detection.online.departures import (
+from gossipfl.tasks.anomaly_detection.online.events import Events, Explained, ScoredRow
+from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
+from gossipfl.tasks.anomaly_detection.online.stretch import (
     Departure,
     find_departure,
     first_after_pause,
 )
-from gossipfl.tasks.anomaly_detection.online.events import Events, Explained, ScoredRow
-from gossipfl.tasks.anomaly_detection.online.normal_rows import Forecasts
 from gossipfl.tasks.anomaly_detection.online.thresholds import MACHINES_MAX, Thresholds
 from gossipfl.tasks.live.predictions import Faulty, Prediction
 from gossipfl.tasks.live.predictor import Setup
