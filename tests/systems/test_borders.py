@@ -17,7 +17,7 @@ DRIVERS = (
     *("lab/swarm/namespaces.py", "lab/swarm/switchboard.py", "lab/swarm/python_device.py"),
     # Elsewhere, a node works without these: it polls, uses the disk, or lets LLVM load its code.
     *("runtime/file_watch.py", "runtime/conditions/", "runtime/state/memory_folder.py"),
-    *(f"transports/{name}.py" for name in ("netlink", "routes", "tcp_costs", "mdns_port")),
+    *(f"transports/{name}.py" for name in ("netlink", "routes", "tcp_costs")),
     *(f"kernels/toolchain/{name}.py" for name in ("executable", "loader", "processor")),
     "microcontrollers/firmware/",  # runs on chips
 )
