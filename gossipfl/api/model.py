@@ -33,7 +33,6 @@ from gossipfl.data.known_format import doubts
 from gossipfl.data.matching import read_matched
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_absent
 from gossipfl.data.readers.device_formats import beside_node
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.schema_inference.hints import dropped_columns
 from gossipfl.errors import ConfigError
 from gossipfl.exports.export import Form, export_model, note_untrained
@@ -389,7 +388,6 @@ def load(
 
 
 @keywords_in_errors()
-@parsing_once()
 def train(
     data: "Data",
     *,

@@ -30,7 +30,6 @@ from gossipfl.common.systems.forks import refuse_folder_of_parent
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.device_formats import beside_node
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.errors import ConfigError, GossipFLError, StateError, Unreachable
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.node.agent import Agent
@@ -201,11 +200,10 @@ class Node:
         self._failure.begin()
         waits = joiner is None or not joiner.goes_on
         try:
-            with parsing_once(wants_all=True):  # the device ends it after its start
-                if joiner is None or await joiner.try_first(FIRST_S if waits else FIRST_UNWAITED_S):
-                    await self._run_member(report)
-                else:
-                    await self._run_applicant(joiner, report, (lambda: None) if waits else start)
+            if joiner is None or await joiner.try_first(FIRST_S if waits else FIRST_UNWAITED_S):
+                await self._run_member(report)
+            else:
+                await self._run_applicant(joiner, report, (lambda: None) if waits else start)
         except BaseException as error:
             if is_ready:  # otherwise `start` raises it
                 self._failure.note(error)

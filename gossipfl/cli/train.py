@@ -11,7 +11,6 @@ from gossipfl.cli.options.headings import LEARNING_SECTIONS
 from gossipfl.cli.options.shared import all_files, data_file, data_option
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.addressed import SectionedAddressed
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.errors import ConfigError
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.registry import task_of
@@ -40,7 +39,6 @@ ABSENT: Final = {
 @data_option("--data", "The same as FILE.", all_files)
 @click.option("--json", "as_json", is_flag=True, help="Print the results as JSON.")
 @takes(spec=TrainSpec)
-@parsing_once()
 def command(
     file: "Path | Arrays | None", data: "Path | Arrays | None", as_json: bool, spec: TrainSpec
 ) -> None:

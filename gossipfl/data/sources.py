@@ -1,7 +1,8 @@
 """Loads data files of all formats as tables."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from functools import reduce
 from pathlib import Path
 from typing import Final
 
@@ -19,7 +20,9 @@ from gossipfl.data.readers.faults import check_text, file_errors
 from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.renamed_columns import advise_renaming
+from gossipfl.data.readers.sample import sampled
 from gossipfl.data.readers.selection import Selection
+from gossipfl.data.readers.text.together import group_files, read_together
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import find_roles, widen
 from gossipfl.data.resampling.scattered import (
@@ -34,6 +37,8 @@ from gossipfl.errors import DataError
 
 # Tables in a folder that has no others. Those with the ending of the largest one are read.
 TEXTS: Final = (".txt", ".log", ".dat")
+# Up to this number, the files of a folder are read one by one.
+FEW_FILES: Final = 8
 _ABOUT: Final = re.compile(r"(?i)\.|readme|licen[cs]e|notes?\.")
 
 
@@ -85,10 +90,8 @@ def load_files(
 ) -> Table:
     """The rows of some files of a folder as they are written. Raises DataError."""
     given = with_common_format(files, selection, evolve(given, is_of_folder=True))
-    tables = []
-    for file in files:
-        tables.append(load_one(file, selection, given))
-        given = given.after(tables[-1].known)
+    tables = sampled(_load_each(files, selection, given), selection, given)
+    given = reduce(FileFormat.after, (table.known for table in tables), given)
     has_days = any(is_recorded(file.name) for file in files)
     if not has_days and len({table.names for table in tables}) > 1:
         from gossipfl.data.results.tables import join_result_tables  # few folders have results
@@ -103,6 +106,18 @@ def load_files(
         tables = selection.layout.align(tables, [each.stat().st_mtime for each in files])
     table = joined(str(folder), tables)
     return table.replaced(table.columns, *advise_renaming(tables))
+
+
+def _load_each(files: Sequence[Path], selection: Selection, given: FileFormat) -> Iterator[Table]:
+    for group in group_files(files) if len(files) > FEW_FILES else [[file] for file in files]:
+        if len(group) > 1 and (tables := read_together(group, selection, given)):
+            given = given.after(tables[0].known)
+            yield from tables
+            continue
+        for file in group:
+            table = load_one(file, selection, given)
+            given = given.after(table.known)
+            yield table
 
 
 def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table, Grid | None]:

@@ -15,7 +15,6 @@ from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.systems.memory import return_unused
 from gossipfl.config import USUAL_INTERVAL_S, NodeConfig
-from gossipfl.data.readers.shared_parses import release_parses
 from gossipfl.errors import ConfigError, GossipFLError, Untrusted
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.jobs import defined
@@ -472,5 +471,4 @@ def take_join_file(state: Path, join_file: Path) -> None:
 async def _return_unused_soon() -> None:
     """A former agent and its rows are a cycle, which a quiet node would not find for hours."""
     await trio.sleep(TIDY_S)
-    release_parses()
     return_unused()

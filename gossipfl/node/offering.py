@@ -192,9 +192,12 @@ class Offering:
         """
         return self._machines[machine].take_table()
 
-    def read_private(self, machine: str) -> Timeline | None:
-        """All rows, not cleaned by comparing them, with a column for each sensor. It blocks."""
-        return self._machines[machine].read_private()
+    def read_private(self, machine: str, *, is_whole: bool = False) -> Timeline | None:
+        """The rows, not cleaned by comparing them, with a column for each sensor. It blocks.
+
+        is_whole: otherwise, a long log gives a sample in which only the place of a row counts.
+        """
+        return self._machines[machine].read_private(is_whole=is_whole)
 
     def reported_kind(self, name: str) -> ColumnKind | None:
         """What the protocol of a sensor says about it."""
@@ -365,15 +368,17 @@ class _Machine:
         """The rows that are outlined, or None. It blocks."""
         if self._config.has_only_calls:
             return self._read_lessons()
-        given = evolve(self._config.format, columns=self._renamed)
+        given = evolve(self._config.format, columns=self._renamed, sample="rare")
         return self._read(
             given, _label_columns(self._schemas(), given) if has_labels_as_words else ()
         )
 
-    def read_private(self) -> Timeline | None:
+    def read_private(self, *, is_whole: bool = False) -> Timeline | None:
         """See `Offering.read_private`."""
         self._renamed = self._recorder.renamed if self._recorder else self._renamed
-        given = evolve(self._config.format, columns=self._renamed)
+        given = evolve(
+            self._config.format, columns=self._renamed, sample="" if is_whole else "blind"
+        )
         timeline = self._read(given, (), is_private=True)
         if timeline is None or self._recorder is None:
             return timeline

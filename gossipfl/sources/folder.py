@@ -15,9 +15,11 @@ from attrs import Factory, define, evolve
 
 from gossipfl.common.paths import natural_order
 from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
-from gossipfl.data.cursors.files import Stamp, is_still, scan
+from gossipfl.data.cleaning.timeline import has_rising_dates
+from gossipfl.data.cursors.files import Stamp, is_still, rotated_logs, scan
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
+from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.preprocessing.features import with_own_texts
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.endings import is_npz, is_text
@@ -44,6 +46,8 @@ GROWING_SCANS: Final = 60
 LOG_SCANS: Final = 6
 # Number of files whose newest rows stay in memory, as the context of windows.
 LOADED_MAX: Final = 64
+# If more than LOADED_MAX files are new, all but this number of the last ones are read in groups.
+UNGROUPED: Final = 8
 REFUSED_MAX: Final = 100
 # Files that check the order of names. Checking all would nearly double the time to read a folder.
 SAMPLED_MAX: Final = 32
@@ -64,6 +68,7 @@ class _File:
     has_labels: any of its rows has had a target.
     failing: its latest rows were rejected.
     whole: the report on a file that is not followed.
+    group: the name of the first file of its group, or "".
     """
 
     seen: Stamp | None = None
@@ -75,6 +80,7 @@ class _File:
     failing: bool = False
     followed: "GrowingFile | None" = None
     whole: FileReport = Factory(FileReport)
+    group: str = ""
 
     @property
     def report(self) -> FileReport:
@@ -117,7 +123,8 @@ class Folder:
     """Finds new data in a folder, or in one file of it. All methods block.
 
     Of text files that have grown, only the new rows are read. Other files are read again as a whole
-    if their rows have times, so that old rows are recognised.
+    if their rows have times, so that old rows are recognised. So are groups of old files, each of
+    which counts as one file with the name of its first one.
 
     renamed: (old name, new name) of files that the last scan found under new names.
     format: the settings, with what the files so far have shown.
@@ -152,6 +159,9 @@ class Folder:
         self._read_bytes = 0  # of text files only
         self._loaded: dict[GrowingFile, None] = {}  # in the order of reading
         self._missed = 0
+        # A forecast merges the older rows of its whole log, and a grid needs all changes.
+        self._reads_parts = not (schema.ahead or schema.grid)
+        self._groups: dict[str, list[str]] = {}
 
     @property
     def unknown(self) -> Counter[str]:
@@ -241,10 +251,13 @@ class Folder:
         enough = 1 if self.is_eager else GROWN_SHARE * self._read_bytes
         for name in gone:
             self._forget(name)
+        self._groups = {x: names for x, names in self._groups.items() if now.keys() & names}
         for name in sorted(now, key=natural_order):
             file = self._files.setdefault(name, _File())
             if file.is_due(self.path / name, now[name], enough):
                 due.append(name)
+        edited = dict.fromkeys(filter(None, (self._files[name].group for name in due)))
+        due = [name for name in due if not self._files[name].group]
         new = [self.path / name for name in due if self._files[name].followed is None]
         if len(new) > 1:
             from gossipfl.data.readers.common_format import in_time_order, with_common_format
@@ -254,8 +267,38 @@ class Folder:
             latest = max(now, key=lambda name: now[name].changed_ns)
             # Even steps could hit the same month of each day in names such as 31-01-2026.
             drawn = np.random.default_rng(0).permutation(due)[:SAMPLED_MAX]
-            due = in_time_order(self.path, due, {latest, due[-1], *drawn}, selection, self.format)
-        return due
+            sample = {self.path / name for name in (latest, due[-1], *drawn)}
+            paths = in_time_order(
+                [self.path / name for name in due], sample, selection, self.format
+            )
+            due = [path.name for path in paths]
+        if len(new) > LOADED_MAX:
+            self._plan_groups(due[:-UNGROUPED])
+        return [*edited, *due]
+
+    def _plan_groups(self, names: Sequence[str]) -> None:
+        """Not under privacy, where no row may decide how the others are read."""
+        from gossipfl.data.readers.text.together import group_files
+
+        schema = self.schema
+        if schema.independent or schema.is_signal or schema.grid or schema.ahead:
+            return
+        rotated = rotated_logs(self.path)
+        new = (x for x in names if not (self._files[x].was_read or x in rotated))
+        for group in group_files(self.path / name for name in new):
+            if len(group) > 1:
+                self._groups[group[0].name] = [path.name for path in group]
+
+    def share_read(self, name: str) -> float:
+        """Below 1 while `read` has further parts of a long log."""
+        file = self._files.get(name, _File())
+        if file.followed is None or not file.followed.has_more or file.seen is None:
+            return 1.0
+        return min(1.0, file.followed.cursor.mark.size / max(1, file.seen.size))
+
+    def group_of(self, name: str) -> list[str]:
+        """The files whose examples `read` has returned for this name."""
+        return self._groups.get(name, [name])
 
     def _has_rest(self, name: str) -> bool:
         """Whether a file that has just left the folder has unread rows elsewhere.
@@ -305,6 +348,10 @@ class Folder:
         file.taken = file.seen
         file.scans = 0
         try:
+            if name in self._groups and (together := self._read_group(name)) is not None:
+                return together
+            if file.group:
+                return None
             read_file = self._read_text if is_text(Path(name)) else self._read_whole
             arrival = read_file(name, file)
             if self.has_days and arrival is not None and not np.isfinite(arrival.spans).any():
@@ -335,7 +382,9 @@ class Folder:
 
     def read_rotated(self, path: Path) -> Arrival | None:
         """All examples of a file that is not followed. Raises DataError."""
-        return Folder(path.parent, self.schema, self.format, only=path.name).read(path.name)
+        folder = Folder(path.parent, self.schema, self.format, only=path.name)
+        folder._reads_parts = False
+        return folder.read(path.name)
 
     def _read_text(self, name: str, file: _File) -> Arrival | None:
         from gossipfl.data.readers.text.appended import complete_size
@@ -352,7 +401,7 @@ class Folder:
                 size = (status := path.stat()).st_size
                 if not is_still(status.st_mtime_ns, time.time()):
                     size = complete_size(path, size) or size
-            arrival: Arrival | None = followed.read(size)
+            arrival: Arrival | None = followed.read(size, in_parts=self._reads_parts)
         else:
             before = followed.cursor.mark.size
             followed.format = self.format
@@ -379,6 +428,51 @@ class Folder:
             if file is not None and file.seen is None:
                 del self._files[oldest.path.name]
 
+    def _read_group(self, name: str) -> Arrival | None:
+        """None dissolves a new group, whose files are then read one by one."""
+        from gossipfl.data.sources import load_files, merged
+
+        files = {x: self._files[x] for x in self._groups[name] if x in self._files}
+        files = {x: file for x, file in files.items() if file.seen}
+        is_new = not any(file.group for file in files.values())
+        for file in files.values():
+            file.taken = file.seen
+            file.scans = 0
+        selection = self._builder.selection(self.format)
+        try:
+            with file_errors(self.path):
+                table = load_files(
+                    self.path, [self.path / x for x in files], selection, self.format
+                )
+            table, _ = merged(table, selection, None)
+            if is_new and not has_rising_dates(table):
+                raise DataError(f"{self.path}: the files do not continue each other")
+            timeline = self._builder.arranged(table, self.format, to_learn=True)
+            examples = self._builder.examples(timeline, self.format, needs_target=False)
+        except DataError:
+            if not is_new:
+                raise
+            del self._groups[name]
+            return None
+        for file in files.values():
+            file.group = name
+            file.was_read = True
+        # The oldest files are deleted first.
+        arrival = self._take_whole(examples, [*files.values()][-1].whole)
+        return evolve(arrival, rewrite="edited") if self._is_supervised and not is_new else arrival
+
+    def _take_whole(self, examples: Examples, report: FileReport) -> Arrival:
+        """Note what the rows of a file that is not followed have shown."""
+        timeline = examples.timeline
+        table = timeline.table
+        self.format = with_own_texts(self.format.after(table.known), table, self.schema)
+        report.newest_s = timeline.newest_s(self.format.zone)
+        report.oldest_s = timeline.oldest_s(self.format.zone)
+        report.clock = clock_of_log(table)
+        report.unknown = examples.dataset.unknown
+        self.runs.read(timeline, self.format)
+        return arrival_of(examples, self.schema.windowing)
+
     def _read_whole(self, name: str, file: _File) -> Arrival:
         """Raises DataError if the file has changed and has no times to recognise old rows."""
         path = self.path / name
@@ -390,13 +484,7 @@ class Folder:
             examples = self._builder.read_examples(
                 path, given=self.format, needs_target=file.has_labels, to_learn=True
             )
-            table = examples.timeline.table
-            self.format = with_own_texts(self.format.after(table.known), table, self.schema)
-            file.whole.newest_s = examples.timeline.newest_s(self.format.zone)
-            file.whole.oldest_s = examples.timeline.oldest_s(self.format.zone)
-            file.whole.clock = clock_of_log(examples.timeline.table)
-            self.runs.read(examples.timeline, self.format)
-            arrival = arrival_of(examples, self.schema.windowing)
+            arrival = self._take_whole(examples, file.whole)
             if file.has_labels and self._is_supervised and self.schema.grid is None:
                 return evolve(arrival, rewrite="replaced" if arrival.is_timed else "edited")
             if not file.has_labels or arrival.is_timed:

@@ -387,7 +387,7 @@ def read_rows(
     else:
         rotated = rotated_logs(source.path).get(source.single, ())
         earlier = _read_rotated(found, rotated, arrival, observer)
-        _add_log(found, source.single, earlier, arrival, config.validation)
+        _add_log(found, source.single, earlier, arrival, config.validation, observer)
         if arrival is not None:
             found.note_doubts(arrival.dataset, observer)
     if source.takes_results:
@@ -505,7 +505,7 @@ def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
     shares = shares_of_files(sizes, rows.readings.validation)
     rotated = rotated_logs(folder.path) if folder.has_rows_in_files else {}
     with rows.readings.adding_many():
-        for name, share in zip(names, shares, strict=True):
+        for place, name in enumerate(names):
             try:
                 arrival = folder.read(name)
             except DataError as error:
@@ -514,11 +514,16 @@ def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
             if arrival is not None:
                 rows.note_doubts(arrival.dataset, observer)
                 rows.note_step(arrival.dataset, observer)
+            group = folder.group_of(name)
+            share = shares[place]
+            if len(group) > 1:
+                places = [*map(names.index, group)]
+                share = float(np.average(np.take(shares, places), weights=np.take(sizes, places)))
             earlier = _read_rotated(rows, rotated.pop(name, ()), arrival, observer)
-            _add_log(rows, name, earlier, arrival, share)
+            _add_log(rows, name, earlier, arrival, share, observer)
         for name in filter(folder.is_pending, rotated):
             earlier = _read_rotated(rows, rotated[name], None, observer)
-            _add_log(rows, name, earlier, None, rows.readings.validation)
+            _add_log(rows, name, earlier, None, rows.readings.validation, observer)
 
 
 def _read_rotated(
@@ -577,10 +582,37 @@ def _is_copy(earlier: Arrival, later: Arrival) -> bool:
 
 
 def _add_log(
-    rows: TrainingRows, name: str, earlier: list[Arrival], present: Arrival | None, share: float
+    rows: TrainingRows,
+    name: str,
+    earlier: list[Arrival],
+    present: Arrival | None,
+    share: float,
+    observer: Observer,
 ) -> None:
-    """All parts get the name of the log, by which rows without times keep their side."""
+    """All parts get the name of the log, by which rows without times keep their side.
+
+    present: of a long log, only the first part. The others are read here.
+    """
+    end = 1.0 if rows.folder is None else rows.folder.share_read(name)
     parts = earlier if present is None else [*earlier, present]
-    shares = shares_of_files([*map(len, parts)], share) if earlier else [share]
+    first_share, _ = shares_of_files([end, 1 - end], share)
+    shares = shares_of_files([*map(len, parts)], first_share) if earlier else [first_share]
     for part, newest_share in zip(parts, shares, strict=False):
         rows.add(part, name, newest_share=newest_share, is_rotated=part is not present)
+    start = 0.0
+    while start < end < 1:
+        assert rows.folder is not None
+        start = end
+        try:
+            later = rows.folder.read(name)
+        except DataError as error:
+            observer.emit("data.refused", file=name, reason=str(error))
+            return
+        end = rows.folder.share_read(name)
+        if later is None:
+            continue
+        # Under privacy, the place of a row alone decides its side, wherever a part begins.
+        if rows.privacy is None and later.origin is not None:
+            later = evolve(later, origin=evolve(later.origin, start=None))
+        _, newest_share, _ = shares_of_files([start, end - start, 1 - end], share)
+        rows.add(later, name, newest_share=newest_share)

@@ -15,7 +15,6 @@ from gossipfl.common.options import flag_of
 from gossipfl.common.systems.memory import share_free_blocks
 from gossipfl.common.systems.processes import raise_file_limit
 from gossipfl.config import SOURCES, NodeConfig
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.errors import GossipFLError
 from gossipfl.node.settings import replaced_lists
 from gossipfl.node.unused_security import find_unused
@@ -83,7 +82,6 @@ def warn_of_unused(sentences: Iterable[str]) -> None:
         click.echo(f"gossipfl: warning: {sentence}", err=True)
 
 
-@parsing_once(wants_all=True)  # the device ends it after its start
 def run_device(
     settings: NodeConfig,
     join: Path | None,

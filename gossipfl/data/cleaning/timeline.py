@@ -136,6 +136,12 @@ class Timeline:
         )
 
 
+def has_rising_dates(table: Table) -> bool:
+    """Whether each row has a time that identifies it, and that is later than all before it."""
+    _, clock = join_clock(table) if len(table) else (table, None)
+    return clock is not None and not clock.daily and bool((np.diff(clock.values) > 0).all())
+
+
 def order(table: Table) -> Timeline:
     """The rows sorted by time, if they have times. Notes describe the changes."""
     return order_all(table)[0]

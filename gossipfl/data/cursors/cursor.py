@@ -24,7 +24,6 @@ from gossipfl.data.readers.text.appended import (
 from gossipfl.data.readers.text.encoding import scan_file
 from gossipfl.data.readers.text.layout import HEAD_LINES
 from gossipfl.data.readers.text.reader import LineReader, begin_text
-from gossipfl.data.readers.text.reuse import is_parsed
 from gossipfl.data.readers.text.sections import HeaderChanged
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
@@ -35,7 +34,6 @@ HEAD_BYTES: Final = 2**16
 HISTORY_BYTES: Final = 32 * 2**20
 # Bytes of one such part, and the lines before it that are read again for comparison.
 PART_BYTES: Final = 2**19
-PART_ROWS: Final = 2**15  # instead, if the file is parsed already
 EARLIER_LINES = 30
 EARLIER_BYTES = 2**14
 # Attempts to read the lines around invalid ones, in one part.
@@ -94,26 +92,46 @@ class Cursor:
         """Continue after the last complete line in the first `size` bytes."""
         self.mark = Mark.of(self.path, complete_size(self.path, size))
 
-    def read_start(self, query: Query, size: int) -> Rows:
-        """The rows in the first `size` bytes, also a last one without its line end."""
-        table, reader = begin_text(self.path, query.selection, query.given, size=size)
-        return self._begin(query, table, reader, size)
+    def read_start(self, query: Query, size: int, end: int = 0) -> Rows:
+        """The rows in the first `size` bytes, also a last one without its line end.
 
-    def read(self, query: Query) -> Rows:
-        """The new rows. After an invalid line, the cursor stays where it was."""
+        end: all rows up to here are read instead, if they cannot follow in parts.
+        """
+        table, reader = begin_text(self.path, query.selection, query.given, size=size)
+        if size < end and (is_reversed(table) or has_later_header(self.path, reader.layout)):
+            del table
+            return self.read_start(query, end)
+        start = self.mark.size
+        first_line = reader.line
+        if size > start:
+            first_line = 0
+            if start:
+                with scan_file(self.path, query.given.encoding, start).open() as lines:
+                    first_line = 1 + sum(1 for _ in lines)
+            self.mark = Mark.of(self.path, size)
+        self.is_log = query.is_log(table)
+        self.reader = reader
+        self.knows_types = not any(each.missing.all() for each in table.columns)
+        return Rows(table, first_line, self.is_log, is_start=True)
+
+    def read(self, query: Query, most: int | None = None) -> Rows:
+        """The new rows. After an invalid line, the cursor stays where it was.
+
+        most: bytes, if the layout is known.
+        """
         if self.knows_layout:
             with suppress(HeaderChanged):
-                return self.read_on()
+                return self.read_on(most)
         size = complete_size(self.path, self.path.stat().st_size)
         return self.read_start(query, max(size, self.mark.size))
 
-    def read_on(self) -> Rows:
+    def read_on(self, most: int | None = None) -> Rows:
         """The next lines, with the known layout. Also raises HeaderChanged."""
         assert self.reader is not None
         path = self.path
         start = self.mark.size
         first_line = self.line
-        lines, end = read_appended(path, start, self.reader.given.encoding)
+        lines, end = read_appended(path, start, self.reader.given.encoding, most and start + most)
         if lines and complete_size(path, start) < start:
             del lines[0]  # the rest of a line that was read without its end
         table, self.reader = self.reader.read_appended(lines)
@@ -135,7 +153,7 @@ class Cursor:
         if self.reader is None or (not self.knows_layout and start < HEAD_BYTES):
             is_export = not start and is_still(status.st_mtime_ns, now_s)  # may lack its last end
             try:
-                yield from self._read_first(query, convert, status.st_size if is_export else end)
+                yield from map(convert, self._enter(query, status.st_size if is_export else end))
             except DataError:
                 if self.reader is None:
                     self.mark = Mark()  # so that it is read whole when it is corrected
@@ -151,68 +169,14 @@ class Cursor:
             if self.mark.size <= start:  # the file was emptied meanwhile
                 return
 
-    def _begin(self, query: Query, table: Table, reader: LineReader, size: int) -> Rows:
-        start = self.mark.size
-        first_line = reader.line
-        if size > start:
-            first_line = 0
-            if start:
-                with scan_file(self.path, query.given.encoding, start).open() as lines:
-                    first_line = 1 + sum(1 for _ in lines)
-            self.mark = Mark.of(self.path, size)
-        self.is_log = query.is_log(table)
-        self.reader = reader
-        self.knows_types = not any(each.missing.all() for each in table.columns)
-        return Rows(table, first_line, self.is_log, is_start=True)
-
-    def _read_first[T](self, query: Query, convert: Callable[[Rows], T], end: int) -> Iterator[T]:
-        """The first rows, or the whole history if another reader has parsed it."""
-        is_long = not self.mark.size and end > 2 * HEAD_BYTES
-        if not (is_long and is_parsed(self.path, query.given.encoding, end)):
-            yield from map(convert, self._enter(query, end))
-            return
-        table, reader = begin_text(self.path, query.selection, query.given, size=end)
-        first = table.take(slice(len(table) * HEAD_BYTES // end + 1))
-        is_whole = is_reversed(first)
-        rows = self._begin(query, table if is_whole else first, reader, end)
-        self.seek(self.mark.size)  # a line without its end is read again when it has one
-        if is_whole:
-            yield convert(rows)
-            return
-        oldest = len(table) * max(0, end - HISTORY_BYTES) // end
-        for start in range(oldest, len(table), PART_ROWS):
-            stop = min(start + PART_ROWS, len(table))
-            yield from self._convert_part(table, range(start, stop), convert)
-
-    def _convert_part[T](
-        self, table: Table, part: range, convert: Callable[[Rows], T]
-    ) -> Iterator[T]:
-        """Like `_read_part`, for these rows of a table."""
-        waiting = [(max(0, part.start - EARLIER_LINES), part)]
-        for _ in range(ATTEMPTS_MAX):
-            if not waiting:
-                return
-            earliest, part = waiting.pop()
-            own = table.take(slice(earliest, part.stop))
-            try:
-                yield convert(Rows(own, int(table.lines[part.start]), self.is_log))
-            except DataError:
-                if earliest < part.start:
-                    waiting.append((part.start, part))
-                elif half := len(part) // 2:
-                    waiting += [(each.start, each) for each in (part[half:], part[:half])]
-
     def _enter(self, query: Query, end: int) -> Iterator[Rows]:
         """Read the first rows, or all up to `end` if later ones need more than their layout."""
         path = self.path
         start = self.mark.size
         head_bytes = HEAD_BYTES + bytes_above(path, query.given.header)
         size = (end > 2 * head_bytes and complete_size(path, head_bytes)) or end
-        table, reader = begin_text(path, query.selection, query.given, size=size)
-        if size < end and (is_reversed(table) or has_later_header(path, reader.layout)):
-            rows = self.read_start(query, size := end)
-        else:
-            rows = self._begin(query, table, reader, size)
+        rows = self.read_start(query, size, end)
+        size = self.mark.size
         self.seek(self.mark.size)  # a line without its end is read again when it has one
         if size > start and (start or end - size <= HISTORY_BYTES):
             yield rows

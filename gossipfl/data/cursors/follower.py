@@ -1,21 +1,26 @@
 """Keeps a cursor in each of the newest files of a folder, through rotations and restarts."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
 from gossipfl.common.systems import system
-from gossipfl.data.cursors.cursor import HISTORY_BYTES, Cursor
+from gossipfl.data.cursors.cursor import HISTORY_BYTES, Cursor, Query
 from gossipfl.data.cursors.files import Mark, Stamp, data_files, size_of
 from gossipfl.data.cursors.rotated import rotated
+from gossipfl.data.readers.common_format import in_time_order
 from gossipfl.data.readers.endings import is_npz
+from gossipfl.data.readers.text.together import group_files, joined_copy
 from gossipfl.errors import DataError
 
 # Of files that were not read before, the newest ones are read, up to this number and HISTORY_BYTES.
 FILES_MAX: Final = 400
 # Files that are continued where they ended. Others are read again if they change.
 FOLLOWED_MAX: Final = 32
+# Each such file checks the order of the others. It divides no number of files in a day or a week.
+SAMPLE_STEP: Final = 13
 
 
 class Follower:
@@ -45,10 +50,10 @@ class Follower:
             marks = {name: mark.without_readings() for name, mark in marks.items()}
         return self._read_ns, [(name, mark.encode()) for name, mark in marks.items()]
 
-    def due(self, first_s: Callable[[Path], float]) -> Iterator[Cursor]:
+    def due(self, query: Query) -> Iterator[Cursor]:
         """The cursors of files that have changed. Read each before asking for the next.
 
-        Rotated files come first. The others are sorted by `first_s`, the time of their first row,
+        Rotated files come first. The others are sorted by the times of their first rows,
         because copies of files have lost the times of their changes.
         """
         try:
@@ -57,10 +62,21 @@ class Follower:
             changed = []
             self._stamps = self._stamps and {}
         yield from self._lend_rotated(changed)
-        for path in sorted(changed, key=first_s) if len(changed) > 1 else changed:
-            cursor = self._cursors.get(path.name) or Cursor(path)
-            cursor.path = path
-            yield from self._lend(cursor, path.name)
+        if len(changed) > 1:
+            sample = {*changed[::SAMPLE_STEP], *changed[-FOLLOWED_MAX:]}
+            changed = in_time_order(changed, sample, query.selection, query.given)
+        # These would lose their cursors at once.
+        older = [*takewhile(lambda path: path.name not in self._cursors, changed[:-FOLLOWED_MAX])]
+        for group in [*group_files(older), *([path] for path in changed[len(older) :])]:
+            with suppress(DataError, OSError):
+                if len(group) > 1:
+                    with joined_copy(group) as (copy, _):
+                        yield Cursor(copy)
+                    continue
+            for path in group:
+                cursor = self._cursors.get(path.name) or Cursor(path)
+                cursor.path = path
+                yield from self._lend(cursor, path.name)
         self._cursors = dict(list(self._cursors.items())[-FOLLOWED_MAX:])
 
     def _lend(self, cursor: Cursor, name: str) -> Iterator[Cursor]:

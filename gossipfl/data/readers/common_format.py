@@ -5,12 +5,17 @@ of other days show it.
 """
 
 import contextlib
+import re
 from collections.abc import Iterable, Sequence
+from datetime import datetime
 from pathlib import Path
 from typing import Final
 
+from gossipfl.common.files import read_start
+from gossipfl.common.local_time import timestamp
 from gossipfl.data.cleaning.recent import closer_order, is_symmetric
 from gossipfl.data.cleaning.timeline import order
+from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.readers.endings import is_text
@@ -24,6 +29,8 @@ from gossipfl.errors import DataError
 # Bytes of a file that usually show its format.
 PART_BYTES: Final = 64 * 1024
 FILES_MAX: Final = 100
+SET_CLOCK: Final = "2001"
+_LEADING_TIME: Final = re.compile(r".*\n(\d{4}-\d\d-\d\d[T ]\d\d:[-+\d:.Z]+)[,;\t|]")
 
 
 def with_common_format(
@@ -47,23 +54,35 @@ def with_common_format(
 
 
 def in_time_order(
-    folder: Path, names: Sequence[str], sample: set[str], selection: Selection, given: FileFormat
-) -> list[str]:
+    paths: Sequence[Path], sample: set[Path], selection: Selection, given: FileFormat
+) -> list[Path]:
     """Sorts files by their first dates, unless the sample is in order. Undated files stay."""
-    for checked in ([name for name in names if name in sample], names):
-        times = {x: time_s for x in checked if (time_s := _first_s(folder / x, selection, given))}
+    for checked in ([path for path in paths if path in sample], paths):
+        times = {x: time_s for x in checked if (time_s := _first_s(x, selection, given))}
         dated = sorted(times, key=times.__getitem__)
         if dated == [*times]:
             break
     replacements = dict(zip(times, dated, strict=True))
-    return [replacements.get(name, name) for name in names]
+    return [replacements.get(path, path) for path in paths]
 
 
 def _first_s(path: Path, selection: Selection, given: FileFormat) -> float | None:
     with contextlib.suppress(DataError, OSError):
-        if is_text(path):
-            table, _ = begin_text(path, selection, given, size=complete_size(path, PART_BYTES))
-        else:
+        if not is_text(path):
             table = load_one(path, selection, given)
-        return order(table).oldest_s(given.zone)
+        elif (first_s := _leading_time_s(path, given)) is not None:
+            return first_s
+        else:
+            table, _ = begin_text(path, selection, given, size=complete_size(path, PART_BYTES))
+        return order(lengthen(table, selection.target, selection.names)).oldest_s(given.zone)
+    return None
+
+
+def _leading_time_s(path: Path, given: FileFormat) -> float | None:
+    """The Unix time with which the first row begins, if it is ISO 8601. That spares a table."""
+    start = read_start(path, PART_BYTES, DataError).decode("latin-1")
+    with contextlib.suppress(ValueError, OverflowError):
+        # A clock that was not set says nothing about the other rows.
+        if (leading := _LEADING_TIME.match(start)) and leading[1] > SET_CLOCK:
+            return timestamp(datetime.fromisoformat(leading[1]), given.zone)
     return None

@@ -15,7 +15,6 @@ from typing import IO, Any, Final
 import attrs
 
 from gossipfl.data.format import FileFormat
-from gossipfl.data.readers.converted import convert_once
 from gossipfl.data.readers.faults import check_text
 from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.readers.selection import Selection
@@ -30,13 +29,7 @@ _OPENERS: Final[Any] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open, ".
 
 def read_packed(path: Path, selection: Selection, given: FileFormat) -> Table:
     """See `read_text`. Raises DataError and OSError."""
-
-    def unpack(folder: Path) -> tuple[Path, str]:
-        _unpack(path, folder / "table", b"")
-        return folder / "table", ""
-
-    with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
-        text, _ = convert_once(path, Path(folder), unpack)
+    with unpacked(path) as text:
         check_text(path, text)
         return read_copy(text, path, selection, given)
 

@@ -3,7 +3,6 @@
 import csv
 import tempfile
 from collections.abc import Collection, Iterator
-from functools import partial
 from pathlib import Path
 from typing import Final
 from xml.etree.ElementTree import ParseError
@@ -13,7 +12,6 @@ import attrs
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers import excel, opendocument
-from gossipfl.data.readers.converted import convert_once
 from gossipfl.data.readers.npz_archive import DAMAGE
 from gossipfl.data.readers.packed import read_copy
 from gossipfl.data.readers.selection import Selection
@@ -28,9 +26,8 @@ _DAMAGE: Final = (*DAMAGE, ParseError, AttributeError, LookupError, TypeError)
 
 def read_workbook(path: Path, selection: Selection, given: FileFormat) -> Table:
     """See `read_text`. Raises DataError and OSError."""
-    write = partial(write_sheet, path, likely=selection.likely, wanted=given.sheet)
     with tempfile.TemporaryDirectory(prefix="gossipfl-") as folder:
-        text, note = convert_once(path, Path(folder), write, given.sheet, selection.likely)
+        text, note = write_sheet(path, Path(folder), selection.likely, given.sheet)
         given = attrs.evolve(given, separator=",", encoding="utf-8", decimal=".")
         return attrs.evolve(read_copy(text, path, selection, given, note), written="")
 

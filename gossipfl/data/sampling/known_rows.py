@@ -40,8 +40,8 @@ class KnownRows:
         self._half = max(1, limit // 2)
         stored = np.empty(0, np.uint64) if stored is None else stored & ~COUNTED
         # Two halves, so that the older one can be dropped at once.
-        self._older = _sorted(stored[: -self._half])
-        self._newer = _sorted(stored[-self._half :])
+        self._older = np.sort(stored[: -self._half])
+        self._newer = np.sort(stored[-self._half :])
 
     def __len__(self) -> int:
         return len(self._older) + len(self._newer)
@@ -94,12 +94,9 @@ class KnownRows:
             place = newer.searchsorted(counted[0])
             self._newer = np.concatenate([newer[:place], counted, newer[place:]])
         else:
-            self._newer = _sorted(np.concatenate([newer, counted]))
-
-
-def _sorted(entries: Keys) -> Keys:
-    # Usually a few new entries follow many sorted ones. A stable sort merges them quickly.
-    return np.sort(entries, kind="stable")
+            self._newer = np.concatenate([newer, counted])
+            # A few new entries follow many sorted ones. A stable sort merges them quickly.
+            self._newer.sort(kind="stable")
 
 
 def _places(part: Keys, keys: Keys) -> tuple[NDArray[np.intp], Mask]:

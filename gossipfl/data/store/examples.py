@@ -24,7 +24,8 @@ from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.preprocessing.features import with_own_texts
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.faults import file_errors
-from gossipfl.data.readers.text.appended import PART_BYTES
+from gossipfl.data.readers.sample import most_rows
+from gossipfl.data.readers.text.appended import size_of_lines
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import Roles, find_roles, needed_changes, widen
 from gossipfl.data.resampling.scattered import as_changes, needs_changes
@@ -58,6 +59,8 @@ class Context:
 
 NO_CONTEXT: Final = Context()
 LATE_LINES_MAX: Final = 10_000
+# Bytes whose examples are made at a time.
+PART_BYTES: Final = 6 * 2**20
 
 
 class GrowingFile:
@@ -106,10 +109,26 @@ class GrowingFile:
         self._checksum = Checksum()
         self._rewrite: Rewrite | None = None  # of the next examples
 
-    def read(self, size: int) -> Arrival:
-        """All examples in the first `size` bytes. Raises DataError."""
+    def read(self, size: int, *, in_parts: bool = False) -> Arrival:
+        """All examples in the first `size` bytes. Raises DataError.
+
+        in_parts: a long log gives those of its first lines, and sets `has_more`.
+        """
+        # Lines are counted, because under privacy no cell may decide where a part ends.
+        lines = most_rows(len(self._schema.row_columns))
         with file_errors(self.path):
-            rows = self._taken(self.cursor.read_start(self._query(), size))
+            first = size_of_lines(self.path, lines, size) if in_parts else size
+        if first < size:
+            with contextlib.suppress(DataError):  # all rows decide
+                arrival = self._read_start(first, size)
+                if not self.cursor.is_log:
+                    self.has_more = self.cursor.mark.size < size
+                    return arrival
+        return self._read_start(size, size)
+
+    def _read_start(self, first: int, size: int) -> Arrival:
+        with file_errors(self.path):
+            rows = self._taken(self.cursor.read_start(self._query(), first, size))
             _, clock = join_clock(rows.table) if len(rows.table) else (None, None)
             self.may_repeat_times = clock is not None and not (np.diff(clock.values) > 0).all()
             self._extend_checksum()
@@ -207,7 +226,7 @@ class GrowingFile:
         That is faster if examples need a long context. Only after `continue_in`.
         """
         with file_errors(self.path), contextlib.suppress(TooFewRows):
-            self._waiting.append(self._taken(self.cursor.read(self._query())))
+            self._waiting.append(self._taken(self.cursor.read(self._query(), PART_BYTES)))
 
     def restart(self, path: Path) -> None:
         """Read a file from its start next time, because it has replaced the former one."""
@@ -261,7 +280,7 @@ class GrowingFile:
         parts = self._waiting
         self._waiting = []
         try:
-            parts.append(self._taken(self.cursor.read(self._query())))
+            parts.append(self._taken(self.cursor.read(self._query(), PART_BYTES)))
             self._extend_checksum()
             table = parts[-1].table
             first_line = parts[0].first_line

@@ -4,24 +4,17 @@ Training reads new rows only when there are enough, and needs complete examples.
 reading as it was written. Rows are new by their place in a file, so no clock can hide them.
 """
 
-import math
-import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol
 
 import attrs
-import numpy as np
 
-from gossipfl.common.files import read_start
-from gossipfl.common.local_time import timestamp
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cleaning.timeline import is_reversed, order
-from gossipfl.data.cleaning.wide import lengthen
-from gossipfl.data.cursors.cursor import HISTORY_BYTES, PART_ROWS, Query, Rows
+from gossipfl.data.cleaning.timeline import is_reversed
+from gossipfl.data.cursors.cursor import HISTORY_BYTES, Query, Rows
 from gossipfl.data.cursors.files import data_files, relatives
 from gossipfl.data.cursors.follower import FOLLOWED_MAX, Follower
 from gossipfl.data.format import FileFormat
@@ -34,9 +27,8 @@ from gossipfl.data.readers.text.reader import begin_text
 from gossipfl.data.streaming.signals import Measure, SignalReader, Signals, measures_of
 from gossipfl.errors import DataError
 
-# Bytes that contain some rows.
-FEW_BYTES: Final = 4096
-_LEADING_TIME: Final = re.compile(r".*\n(\d{4}-\d\d-\d\d[T ]\d\d:[-+\d:.Z]+)[,;\t|]")
+# Rows of a file that is no text, whose signals are made at a time.
+PART_ROWS: Final = 2**15
 
 
 class Tailing(Protocol):
@@ -74,7 +66,7 @@ class Tail(Follower):
             first_line = rows.first_line
             return columns.read(table, given, now_s, holds=rows.is_log, first_line=first_line)
 
-        for cursor in self.due(partial(self._first_s, query, now_s)):
+        for cursor in self.due(query):
             with suppress(DataError), file_errors(cursor.path):
                 if is_text(cursor.path):
                     is_appended = cursor.mark.size > 0
@@ -87,28 +79,6 @@ class Tail(Follower):
                     step = len(table) if is_reversed(table) else PART_ROWS
                     for start in range(0, max(1, len(table)), step):
                         yield signals(Rows(table.take(slice(start, start + step)), 0, is_log))
-
-    def _first_s(self, query: Query, now_s: float, path: Path) -> float:
-        with suppress(DataError, OSError):
-            if is_text(path):
-                if (first_s := _leading_time_s(path, query.given)) is not None:
-                    return first_s
-                size = complete_size(path, FEW_BYTES)
-                table, _ = begin_text(path, query.selection, query.given, size=size)
-                table = lengthen(table, query.selection.target, query.selection.names)
-                times = order(table).unix_times(query.given.zone)
-                return now_s if times is None else float(np.fmin.reduce(times, initial=math.inf))
-        return math.inf
-
-
-def _leading_time_s(path: Path, given: FileFormat) -> float | None:
-    """The Unix time with which the first row begins, if it is ISO 8601. That spares a table."""
-    start = read_start(path, FEW_BYTES, DataError).decode("latin-1")
-    with suppress(ValueError, OverflowError):
-        if leading := _LEADING_TIME.match(start):
-            moment = datetime.fromisoformat(leading[1])
-            return timestamp(moment, given.zone)
-    return None
 
 
 def find_measures(data: Path, builder: ExampleBuilder, given: FileFormat) -> dict[str, Measure]:

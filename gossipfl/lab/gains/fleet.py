@@ -24,7 +24,6 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.quality.screen import Screened
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
 from gossipfl.data.schema import Schema
@@ -147,7 +146,6 @@ def _hold_back(
     return evolve(held, later=tested.later) if tested.rule == held.rule else held
 
 
-@parsing_once()
 def read_whole_devices(
     data: Named, column: str | None, spec: TrainSpec
 ) -> tuple[Manifest, list[DeviceRows], list[str]]:

@@ -14,7 +14,6 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.options import options_of, read_options
 from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.data.dataset import mixed_rows
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.data.transforms.statistics import MomentSet, groups_of
@@ -187,7 +186,6 @@ class Replayed:
         write_whole(path, lambda file: file.write_text(page, "utf-8", "replace"))
 
 
-@parsing_once()
 def replay_logs(
     paths: Sequence[Path],
     options: Mapping[str, Any],

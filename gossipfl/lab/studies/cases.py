@@ -20,7 +20,6 @@ from gossipfl.data.datasets.devices import device_files, joined_devices, read_de
 from gossipfl.data.datasets.groups import Groups, read_groups
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.readers.endings import is_npz
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.recordings.folder import has_examples, testing_part
 from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
@@ -74,7 +73,6 @@ def variants(
             yield {name: label for name, (label, _) in named}, {**values, "seed": seed}
 
 
-@parsing_once()
 def make_run(
     spec: SimulationSpec, nodes: int | None, codec: Given | None = None
 ) -> tuple[Experiment, Rows]:

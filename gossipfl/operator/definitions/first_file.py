@@ -6,9 +6,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from attrs import evolve
+
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import data_files
+from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, meant_labels
 from gossipfl.data.schema_inference.columns import spelling
 from gossipfl.data.schema_inference.hints import dropped_columns, restarting_totals
@@ -78,7 +81,9 @@ def _make_manifest(
     path = machine.data
     assert isinstance(path, Path)
     target = options.get("target", ("",))[0]
-    label = _only_label(path, machine, target) if target and "ahead" not in options else None
+    # A forecast needs weeks of rows without a gap.
+    given = machine.format if "ahead" in options else evolve(machine.format, sample="rare")
+    label = _only_label(path, given, target) if target and "ahead" not in options else None
     others: tuple[str, ...] = ()
     if label is not None:
         others = tuple(each for each in classes if label_key(each) != label_key(label))
@@ -86,7 +91,7 @@ def _make_manifest(
             reason = ONE_VALUE if options.get("predict") == "value" else ONE_CLASS
             raise TooFewRows(reason.format(target=target, label=label[:60]))
     show = partial(_say_columns, say)
-    return derive_from_file(name, options, path, show=show, given=machine.format, classes=others)
+    return derive_from_file(name, options, path, show=show, given=given, classes=others)
 
 
 def _say_columns(say: Callable[[str], None], found: object) -> None:
@@ -98,24 +103,24 @@ def _say_columns(say: Callable[[str], None], found: object) -> None:
             say(hint)
 
 
-def _only_label(path: Path, machine: NodeConfig, target: str) -> str | None:
+def _only_label(path: Path, given: FileFormat, target: str) -> str | None:
     """The label of a table whose rows all have the same one."""
-    if path.is_dir() and _begins_with_several_labels(path, machine, target):
+    if path.is_dir() and _begins_with_several_labels(path, given, target):
         return None
     with suppress(DataError):  # it is no table, or the proposal names the problem
-        table = read_example(path, machine.format, target)
+        table = read_example(path, given, target)
         column = table.column(spelling(target, table, ""))
-        labels = meant_labels(column, dict(machine.labels))
+        labels = meant_labels(column, dict(given.labels))
         if len(labels) == 1 and not column.missing.any():
             return labels.pop()
     return None
 
 
-def _begins_with_several_labels(folder: Path, machine: NodeConfig, target: str) -> bool:
+def _begins_with_several_labels(folder: Path, given: FileFormat, target: str) -> bool:
     """Whether its oldest file has several, which spares reading all others."""
     with suppress(DataError):
         oldest, _ = data_files(folder)[0]
-        table = read_example(oldest, machine.format, target)
+        table = read_example(oldest, given, target)
         column = table.column(spelling(target, table, ""))
-        return len(meant_labels(column, dict(machine.labels))) > 1
+        return len(meant_labels(column, dict(given.labels))) > 1
     return False

@@ -35,7 +35,7 @@ class SplitFile:
 
     def load(self) -> KnownRows:
         """The newest stored rows. Raises StateError."""
-        return KnownRows(np.frombuffer(self._shortened(), "<u8").astype(np.uint64))
+        return KnownRows(np.frombuffer(self._shortened(), "<u8").astype(np.uint64, copy=False))
 
     def _shortened(self) -> bytes:
         """The newest rows, after older ones were removed from the file. Raises StateError."""
@@ -65,14 +65,15 @@ class SplitFile:
         """
         if not known.news:
             return
-        rows = np.concatenate(known.news).astype("<u8").tobytes()
         size = 0
         note_written(self._path)
         try:
             descriptor = system.open_private(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
             with os.fdopen(descriptor, "ab") as file:
                 size = file.tell()
-                file.write(rows if size else self._share + rows)
+                file.write(b"" if size else self._share)
+                file.writelines(rows.astype("<u8").tobytes() for rows in known.news)
+                length = file.tell()
                 file.flush()
                 os.fsync(descriptor)
         except OSError as error:
@@ -80,5 +81,5 @@ class SplitFile:
                 os.truncate(self._path, size)
             raise StateError(f"cannot write {self._path}: {error.strerror}") from None
         known.news.clear()
-        if size + len(rows) > LENGTH_MAX * ROW_BYTES * ROWS_MAX:
+        if length > LENGTH_MAX * ROW_BYTES * ROWS_MAX:
             self._shortened()

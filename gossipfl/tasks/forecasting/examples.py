@@ -1,13 +1,10 @@
 """Makes training examples for multi-step forecasts, from rows in the order of time."""
 
-import hashlib
 from typing import Final
 
 import numpy as np
-from attrs import frozen
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.data.readers.shared_parses import present_parses
 from gossipfl.data.row_keys import mixed
 from gossipfl.data.schema import Schema
 from gossipfl.errors import TooFewRows
@@ -29,34 +26,6 @@ LEADS: Final = 4
 ERROR_MAX: Final = 10.0
 # Days of readings from which a model can learn by itself.
 DAYS_MIN: Final = 10
-
-
-@frozen(eq=False)
-class _KeptPairs:
-    arrays: tuple[IndexArray, Float32Array, Float32Array]
-
-    @property
-    def memory_bytes(self) -> int:
-        return sum(each.nbytes for each in self.arrays)
-
-
-def make_pairs_once(
-    series: Series, schema: Schema, source: str, first_row: int
-) -> tuple[IndexArray, Float32Array, Float32Array]:
-    """`make_pairs`. Within `parsing_once`, training gets a copy of the proposal's examples."""
-    parses = present_parses()
-    if parses is None:
-        return make_pairs(series, schema, source, first_row)
-    settings = series.first, series.step_s, len(series), schema.ahead, is_blended(schema)
-    first_slot = np.searchsorted(series.rows, first_row)
-    content = repr((*settings, first_slot)).encode() + series.values.tobytes()
-    key = int.from_bytes(hashlib.blake2b(content + series.known.tobytes()).digest())
-    kept = parses.find(key)
-    if not isinstance(kept, _KeptPairs):
-        kept = _KeptPairs(make_pairs(series, schema, source, first_row))
-        parses.keep(key, kept)
-    slots, inputs, targets = kept.arrays
-    return slots.copy(), inputs.copy(), targets.copy()
 
 
 def make_pairs(

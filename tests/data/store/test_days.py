@@ -1,14 +1,13 @@
 """Days of a recording that share a layout are read like each one alone."""
 
-from unittest.mock import Mock
-
 import numpy as np
 import pytest
 
+from gossipfl.data import sources
 from gossipfl.data.format import PLAIN
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.text import reader
 from gossipfl.data.readers.text.reader import read_text
+from gossipfl.data.sources import load_written
 from gossipfl.data.streaming.curves import Wanted, curves_of
 
 ALL = Selection(every_row=True)
@@ -23,43 +22,29 @@ def write_day(folder, day, cell, header="time,air,power"):
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "header", "searches"),
+    ("usual", "other", "header"),
     [
-        (str, lambda at: at % 3 or "", "time,air,power", 1),
-        (str, str, "time,power,air", 2),
-        (str, lambda at: ("low", "high")[at % 2], "time,air,power", 2),
-        (lambda _: "", lambda at: ("low", "high")[at % 2], "time,air,power", 2),
-        (str, lambda _: "", "time,air,power", 1),
+        (str, lambda at: at % 3 or "", "time,air,power"),
+        (str, str, "time,power,air"),
+        (str, lambda at: ("low", "high")[at % 2], "time,air,power"),
+        (str, lambda at: "ERR" if at == 7 else at, "time,air,power"),
+        (str, lambda at: "1,2,3" if at == 7 else at, "time,air,power"),
+        (str, lambda _: "", "time,air,power"),
+        (lambda at: ("low", "high")[at % 2], lambda _: "off", "time,air,power"),
     ],
 )
-def test_the_layout_is_searched_again_only_if_a_day_differs(
-    tmp_path, monkeypatch, first, second, header, searches
-):
-    alone = read_text(write_day(tmp_path / "alone", 2, second, header), ALL)
-    search = Mock(wraps=reader.find_layout)
-    monkeypatch.setattr(reader, "find_layout", search)
-    read_text(write_day(tmp_path, 1, first), ALL)
-    path = write_day(tmp_path, 2, second, header)
-    found = read_text(path, ALL)
-    assert search.call_count == searches
-    assert (found.source, found.lines.tolist()) == (str(path), alone.lines.tolist())
-    for one, other in zip(found.columns, alone.columns, strict=True):
-        assert (one.name, one.kind) == (other.name, other.kind)
-        np.testing.assert_array_equal(one.values, other.values)
-
-
-def test_days_of_many_sensors_with_gaps_share_their_layout(tmp_path, monkeypatch):
-    search = Mock(wraps=reader.find_layout)
-    monkeypatch.setattr(reader, "find_layout", search)
-    rng = np.random.default_rng(0)
-    header = ",".join(["time", "air", *(f"sensor{number}" for number in range(20))])
-
-    def cells(_):
-        return ",".join(rng.choice(["20.5", "21", ""], 20))
-
-    for day in range(1, 6):
-        read_text(write_day(tmp_path, day, cells, header), ALL)
-    assert search.call_count == 1
+def test_many_days_are_read_like_each_one_alone(tmp_path, monkeypatch, usual, other, header):
+    for day in range(1, 21):
+        write_day(tmp_path, day, usual)
+    write_day(tmp_path, 12, other, header)
+    found = load_written(tmp_path, ALL, PLAIN)
+    monkeypatch.setattr(sources, "FEW_FILES", 20)
+    alone = load_written(tmp_path, ALL, PLAIN)
+    assert (found.notes, found.known) == (alone.notes, alone.known)
+    np.testing.assert_array_equal(found.lines, alone.lines)
+    for one, expected in zip(found.columns, alone.columns, strict=True):
+        assert (one.name, one.odd, one.words) == (expected.name, expected.odd, expected.words)
+        np.testing.assert_array_equal(one.values, expected.values)
 
 
 def test_a_sensor_with_texts_does_not_hide_the_curves_of_others(tmp_path):

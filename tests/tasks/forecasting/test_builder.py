@@ -1,13 +1,11 @@
 """Forecasts of the next hours: regular series, the usual day, and examples."""
 
 from pathlib import Path
-from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
 from gossipfl.data.format import FileFormat
-from gossipfl.data.readers.shared_parses import parsing_once
 from gossipfl.data.recipe import FORECAST_INPUTS
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
@@ -15,7 +13,6 @@ from gossipfl.data.store import ends
 from gossipfl.data.store.examples import GrowingFile
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.sources.source import Source
-from gossipfl.tasks.forecasting import examples
 from gossipfl.tasks.forecasting.builder import read_series
 from gossipfl.tasks.forecasting.outlook import look_ahead, usable_origins
 from gossipfl.tasks.forecasting.predictor import read_recent_series
@@ -192,35 +189,3 @@ def test_the_first_row_of_a_recording_is_too_few(tmp_path: Path, minute: str) ->
     day.write_text(f"time,power\n2026-02-01 {minute},40.5\n")
     with pytest.raises(TooFewRows):
         read(day, schema=schema)
-
-
-def test_training_gets_a_copy_of_the_examples_of_the_proposal(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    path = write(tmp_path / "a.csv", 12 * 24)
-    expected = read(path, schema=schema_of(path))
-    counted = Mock(wraps=examples.make_pairs)
-    monkeypatch.setattr(examples, "make_pairs", counted)
-    with parsing_once():
-        schema = schema_of(path)
-        read(path, schema=schema).features[:] = 0
-        found = read(path, schema=schema)
-    assert counted.call_count == 1
-    np.testing.assert_array_equal(found.features, expected.features)
-    np.testing.assert_array_equal(found.targets, expected.targets)
-
-
-def test_kept_examples_serve_only_the_same_readings_and_horizon(tmp_path: Path) -> None:
-    schema = schema_of(write(tmp_path / "a.csv", 12 * 24))
-    values, known = np.random.default_rng(0).gamma(2, 1, (2, 12 * 24))
-    cases = [
-        (series(values), schema, "a", 0),
-        (series(values), schema, "a", 11 * 24),
-        (series(values), schema_of(tmp_path / "a.csv", ahead_h=12), "a", 0),
-        (series(values[::-1]), schema, "a", 0),
-        (series(values, known[:, None]), schema, "a", 0),
-        (series(values, step_s=HOUR / 2), schema, "a", 0),
-    ]
-    with parsing_once():
-        for case in cases:
-            np.testing.assert_equal(examples.make_pairs_once(*case), examples.make_pairs(*case))

@@ -67,6 +67,19 @@ def complete_size(path: Path, size: int) -> int:
     return 0
 
 
+def size_of_lines(path: Path, count: int, size: int) -> int:
+    """The bytes of this number of first lines, or `size` if that is less. Raises OSError."""
+    if size <= count:
+        return size
+    mark = find_line_ends(path).mark
+    with path.open("rb") as file:
+        while file.tell() < size and (chunk := file.read(CHUNK)):
+            if (found := chunk.count(mark)) >= count:
+                return min(size, file.tell() - len(chunk.split(mark, count)[-1]))
+            count -= found
+    return size
+
+
 def read_appended(
     path: Path, start: int, encoding: str | None, end: int | None = None
 ) -> tuple[list[str], int]:
@@ -87,8 +100,7 @@ def read_appended(
     length = ends.last_in(content)
     complete = content[:length]
     encoding = ends.encoding or encoding or narrow_encoding(complete) or "utf-8"
-    text = complete.decode(encoding, "replace")
-    return list(io.StringIO(text, newline=None)), start + length
+    return list(io.TextIOWrapper(io.BytesIO(complete), encoding, "replace")), start + length
 
 
 def read_header(path: Path) -> bytes:

@@ -2,9 +2,8 @@
 
 import itertools
 import operator
+import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -21,6 +20,7 @@ from gossipfl.data.cleaning.recent import most_recent
 from gossipfl.data.cleaning.wide import is_wide
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NAMES_MAX, Doubt, KnownFormat
+from gossipfl.data.readers.sample import most_rows, sampled
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.blocks import in_blocks
 from gossipfl.data.readers.text.builder import Builder, Kind, Wanted
@@ -42,17 +42,15 @@ from gossipfl.data.readers.text.records import (
     read_json_lines,
 )
 from gossipfl.data.readers.text.remarks import is_remark
-from gossipfl.data.readers.text.reuse import Parsed, other_forms, parse_once, parsed_names
 from gossipfl.data.readers.text.row_filter import find_filter
 from gossipfl.data.readers.text.screening import is_row
 from gossipfl.data.readers.text.sections import HeaderChanged, SectionReader, has_other_header
-from gossipfl.data.readers.text.siblings import find_siblings, note_sibling
 from gossipfl.data.readers.text.torn import IntactLines
 from gossipfl.data.readers.text.unit_line import units_in_heading, with_stated_units
 from gossipfl.data.records.cells import CaptureReader, Numbered, Reader
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.scattered import HEADER
-from gossipfl.data.table import Column, Table
+from gossipfl.data.table import Column, Table, joined
 from gossipfl.errors import DataError
 
 # About the number of characters in the first lines that show how a file is written.
@@ -113,15 +111,6 @@ class LineReader:
     written_s: float = 0.0
 
     def read(
-        self, lines: Iterator[str], rows: int, *, quoted: bool, ended: bool = True
-    ) -> tuple[Table, LineReader]:
-        """A table of about `rows` lines, and the reader for the following ones. Raises DataError.
-
-        quoted: whether there can be quotes.  ended: whether the last line has a line end.
-        """
-        return self.finish(self.parse(lines, rows, quoted=quoted, ended=ended))
-
-    def parse(
         self,
         lines: Iterator[str],
         rows: int,
@@ -129,8 +118,12 @@ class LineReader:
         quoted: bool,
         ended: bool = True,
         wants_new_names: bool = False,
-    ) -> Parsed:
-        """The first step of `read`.  wants_new_names: see `add_records`."""
+    ) -> tuple[Table, LineReader]:
+        """A table of about `rows` lines, and the reader for the following ones. Raises DataError.
+
+        quoted: whether there can be quotes.  ended: whether the last line has a line end.
+        wants_new_names: see `add_records`.
+        """
         layout = self.layout
         builder = Builder(self.source, layout, self.wanted, rows, self.given.date_order, self.rows)
         intact = IntactLines(lines, None if ended or self.records else layout.separator)
@@ -154,20 +147,11 @@ class LineReader:
         if intact.is_cut:
             builder.note_broken(line, 0)
             line += 1
-        return Parsed(*builder.finish(ended=ended), line)
-
-    def parse_after(self, earlier: Parsed, wanted: Sequence[Wanted], lines: list[str]) -> Parsed:
-        """These columns of the complete lines that follow the earlier ones."""
-        reader = attrs.evolve(self, wanted=wanted, line=earlier.next_line, rows=len(earlier.lines))
-        return reader.parse(iter(lines), len(lines), quoted=any('"' in line for line in lines))
-
-    def finish(self, parsed: Parsed) -> tuple[Table, LineReader]:
-        """The second step of `read`."""
-        table = self.table(parsed.columns, parsed.lines, parsed.notes)
+        table = self.table(*builder.finish(ended=ended))
         orders = (c.day_first for c in table.columns if c.day_first is not None)
         given = attrs.evolve(self.given, day_first=next(orders, self.given.day_first))
         rows = self.rows + len(table)
-        return table, attrs.evolve(self, given=given, line=parsed.next_line, rows=rows)
+        return table, attrs.evolve(self, given=given, line=line, rows=rows)
 
     def _records(self, lines: Iterable[str], first: int, builder: Builder) -> Numbered:
         """The builder counts the messages below the heading."""
@@ -233,34 +217,13 @@ def begin_text(
     """
     file = scan_file(path, given.encoding, size)
     head = _read_head(file, given)
-    likely = [*likely, *selection.likely]
-    request = _request(selection, given, likely)
-    for sibling in find_siblings(path, request):
-        if sample := sibling.sample(head, given):
-            layout = attrs.evolve(sibling.layout, units=units_in_heading(head, sibling.layout))
-            with suppress(DataError):  # a new guess decides
-                table, reader = _begin(_Text(file, layout, sample), selection, given)
-                if reader.wanted == sibling.wanted:
-                    return table, reader
-            break
-    text = _open(file, head, selection, given, likely)
+    text = _open(file, head, selection, given, [*likely, *selection.likely])
     try:
-        table, reader = _begin(text, selection, given)
+        return _begin(text, selection, given)
     except NewName:
         assert text.records is not None
         text = _of_records(file, head, text.records, _all_names(file, text.records))
-        table, reader = _begin(text, selection, given)
-    if reader.records is None:
-        note_sibling(path, request, head, text.layout, reader.wanted)
-    return table, reader
-
-
-def _request(selection: Selection, given: FileFormat, likely: Collection[str]) -> object:
-    """What a guess depends on, apart from the file."""
-    names = selection.names, selection.readings, selection.mentioned
-    # Each file changes the known headers, which a file with its own header does not need.
-    settings = attrs.evolve(given, known=attrs.evolve(given.known, headers=()))
-    return likely, names, selection.is_new, selection.keeps_rows, settings
+        return _begin(text, selection, given)
 
 
 def _begin(text: _Text, selection: Selection, given: FileFormat) -> tuple[Table, LineReader]:
@@ -367,13 +330,12 @@ def _open(
         )
         sample = [row for row in first if is_row(row, layout.names) and not is_remark(row, layout)]
         return _Text(file, layout, sample)
-    names = parsed_names(file, reader)
-    if not (names or reader is read_document or given.where):
+    if not (reader is read_document or given.where):
         # Most logs have all their names in the first lines, and are then parsed only once.
         first_names = all_names((record for _, record in reader(head, 1)), str(path))
         if first_names:
             return attrs.evolve(_of_records(file, head, reader, first_names), has_first_names=True)
-    return _of_records(file, head, reader, names or _all_names(file, reader))
+    return _of_records(file, head, reader, _all_names(file, reader))
 
 
 def _all_names(file: TextFile, reader: Reader) -> tuple[str, ...]:
@@ -451,34 +413,31 @@ def _read(
         written_s=text.file.path.stat().st_mtime,
     )
 
-    def plan_later(wants_all: bool) -> list[Wanted]:
-        later = []
-        if wants_all and selection.names is not None:
-            places = {each.place for each in wanted}
-            every = plan(present, sample, attrs.evolve(selection, names=None), words, source)
-            later = [each for each in every if each.place not in places]
-        return later + other_forms(reader.wanted, sample, layout.decimal, selection.target)
+    def read_parts() -> Iterator[Table]:
+        nonlocal reader
+        # A document can only be read as a whole.
+        is_sample = given.sample and text.records is not read_document
+        count = most_rows(len(wanted)) if is_sample else sys.maxsize
+        with file.open() as lines:
+            for first in itertools.chain([next(lines, "")], lines):
+                part = itertools.chain([first], itertools.islice(lines, count - 1))
+                table, reader = reader.read(
+                    filter(None, part),
+                    min(count, text.rows),
+                    quoted=file.quoted,
+                    ended=file.ended,
+                    wants_new_names=text.has_first_names,
+                )
+                yield table
+                count = most_rows(len(wanted)) // 4
 
-    parse = partial(_parse, text, reader)
-    table, reader = reader.finish(parse_once(file, reader, parse, plan_later))
+    table, *later = sampled(read_parts(), selection, given)
+    table = joined(source, [table, *later]) if later else table
     doubts = [file.doubt] if file.doubt else []
     doubts += [Doubt(f"a file has no column {own}, so {x} is read") for x, own in former.items()]
     written = "" if text.records else layout.describe(file.encoding)
     notes = (*layout.notes, *doubts, *table.notes)
     return attrs.evolve(table, notes=notes, written=written), reader
-
-
-def _parse(text: _Text, reader: LineReader, wanted: Sequence[Wanted]) -> Parsed:
-    reader = attrs.evolve(reader, wanted=wanted)
-    file = text.file
-    with file.open() as handle:
-        return reader.parse(
-            handle,
-            text.rows,
-            quoted=file.quoted,
-            ended=file.ended,
-            wants_new_names=text.has_first_names,
-        )
 
 
 def with_whole(wanted: Sequence[Wanted], names: Collection[str]) -> list[Wanted]:

@@ -145,7 +145,8 @@ class PrivateModel:
 
     def _read_machine(self, machine: str) -> _Machine | None:
         """None if it lacks the target."""
-        timeline = self._offering.read_private(machine)
+        # In a sample, one day more would displace the rows of others.
+        timeline = self._offering.read_private(machine, is_whole=self._privacy.has_days)
         if timeline is None:
             return None
         table = timeline.table

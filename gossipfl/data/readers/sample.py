@@ -1,0 +1,98 @@
+"""Thins a long log while it is read, for users that need its columns and not all its rows.
+
+The sample has the newest rows without a gap, and evenly spaced stretches of the others.
+"""
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+import numpy as np
+from attrs import evolve
+
+from gossipfl.common.arrays import IndexArray, Mask
+from gossipfl.data.format import FileFormat
+from gossipfl.data.readers.selection import Selection
+from gossipfl.data.resampling.changes import find_roles
+from gossipfl.data.resampling.scattered import is_scattered
+from gossipfl.data.table import Table
+
+# A log with more rows or cells is long. Training reads it in parts, and other users take a sample.
+ROWS_MAX = 300_000
+CELLS_MAX: Final = 8_000_000
+# A sample has room for this number of stretches.
+STRETCHES: Final = 64
+# Of each value of a column with few values, such as a label, the first rows always stay.
+VALUES_MAX: Final = 64
+RARE_ROWS: Final = 1000
+
+
+def most_rows(columns: int) -> int:
+    """The number of rows beyond which a log is long."""
+    return min(ROWS_MAX, max(STRETCHES, CELLS_MAX // max(1, columns)))
+
+
+def sampled(tables: Iterable[Table], selection: Selection, given: FileFormat) -> list[Table]:
+    """Successive tables, each with its rows of the sample that `given.sample` asks for.
+
+    A log of changes stays whole, because it can have one sensor after the other.
+    """
+    kept: list[Table] = []
+    numbers: list[IndexArray] = []  # of the stretch of each row, or 0 if it always stays
+    counts = defaultdict[str, Counter[object]](Counter)
+    seen = 0
+    step = 1
+    for table in tables:
+        kept.append(table)
+        seen += len(table)
+        most = most_rows(len(kept[0].columns))
+        if not given.sample or sum(map(len, kept)) <= most or _has_changes(kept[0], selection):
+            continue
+        stretch = most // STRETCHES
+        start = seen - sum(map(len, kept[len(numbers) :]))
+        for new in kept[len(numbers) :]:
+            numbers.append(np.arange(start, start + len(new)) // stretch)
+            start += len(new)
+            if given.sample == "rare":
+                numbers[-1][_find_rare(new, counts)] = 0
+        newest = (seen - most // 2) // stretch
+        while newest > step * STRETCHES // 4:
+            step *= 2
+        for place, own in enumerate(numbers):
+            stays = (own % step == 0) | (own >= newest)
+            if not stays.all():
+                kept[place] = _thinned(kept[place], stays)
+                numbers[place] = own[stays]
+    return kept
+
+
+def _has_changes(table: Table, selection: Selection) -> bool:
+    roles = find_roles(table.header, selection.target, selection.inputs)
+    return roles is not None or is_scattered(table, selection, None)
+
+
+def _find_rare(table: Table, counts: defaultdict[str, Counter[object]]) -> Mask:
+    """counts: the rows that stay for each value of each column. None stands for any value."""
+    is_rare = np.zeros(len(table), np.bool_)
+    for column in table.columns:
+        own = counts[column.name]
+        present = ~column.missing
+        values = () if None in own else np.unique(column.values[present]).tolist()
+        cases: Iterable[tuple[object, Mask]] = [(None, present)]
+        if None not in own and max(len(values), len(own)) <= VALUES_MAX:
+            cases = ((column.words[x] if column.words else x, column.values == x) for x in values)
+        for value, has_value in cases:
+            rows = np.flatnonzero(has_value)[: RARE_ROWS - own[value]]
+            is_rare[rows] = True
+            own[value] += len(rows)
+    return is_rare
+
+
+def _thinned(table: Table, stays: Mask) -> Table:
+    """The share of odd cells decides whether a column has words, so it stays."""
+    taken = table.take(stays)
+    share = stays.mean()
+    return taken.replaced(
+        x.trimmed() if x.words else evolve(x, odd=math.ceil(x.odd * share)) for x in taken.columns
+    )

@@ -1,0 +1,178 @@
+"""A node's memory does not grow with its log, nor its work with the number of files."""
+
+import os
+import tracemalloc
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from gossipfl.config import NodeConfig
+from gossipfl.data.builder import ExampleBuilder
+from gossipfl.data.format import FileFormat
+from gossipfl.data.readers import sample
+from gossipfl.data.readers.text import encoding
+from gossipfl.data.schema import Schema
+from gossipfl.data.schema_inference.opening import open_file
+from gossipfl.data.store import examples
+from gossipfl.runtime.observer import Observer
+from gossipfl.sources.registry import open_source
+from gossipfl.sources.training_rows import TrainingRows, read_rows
+from tests.data.parses import count_parsed
+
+SCHEMA = Schema(columns=("x",), target="y", classes=("a", "b", "rare"))
+START_S = 1_700_000_000
+LONG = 2000
+
+
+@pytest.fixture
+def short_parts(monkeypatch):
+    monkeypatch.setattr(sample, "ROWS_MAX", LONG)
+    monkeypatch.setattr(sample, "RARE_ROWS", 20)
+    monkeypatch.setattr(examples, "PART_BYTES", 40_000)
+    monkeypatch.setattr(encoding, "CHUNK", 2**14)
+
+
+def write(path: Path, rows: range, label=lambda row: "ab"[row % 2]) -> Path:
+    path.parent.mkdir(exist_ok=True)
+    lines = (f"{START_S + 60 * row},{row + 0.5},{label(row)}\n" for row in rows)
+    path.write_text("time,x,y\n" + "".join(lines))
+    os.utime(path, (START_S + 60 * rows.stop,) * 2)
+    return path
+
+
+def write_days(folder: Path, days: int) -> Path:
+    for day in range(days):
+        write(folder / f"{day:03}.csv", range(10 * day, 10 * day + 10))
+    return folder
+
+
+def start(data: Path, **settings) -> TrainingRows:
+    config = NodeConfig(state=data.with_suffix(".state"), data=data, validation=0.2, **settings)
+    return read_rows(open_source(config, SCHEMA), config, b"key", Observer())
+
+
+def sides(rows: TrainingRows) -> list[list[int]]:
+    return [sorted(side.features[:, 0].astype(int)) for side in rows.readings.kept_once()]
+
+
+def peak_bytes(call) -> int:
+    tracemalloc.start()
+    try:
+        call()
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.parametrize("is_folder", [False, True])
+def test_a_long_log_gives_each_row_once_and_its_newest_for_validation(
+    tmp_path, short_parts, monkeypatch, is_folder
+):
+    log = write(tmp_path / "data" / "log.csv", range(10_000))
+    data = log.parent if is_folder else log
+    parsed = count_parsed(monkeypatch)
+    trained, held = sides(start(data))
+    assert sum(parsed) == 10_000
+    assert max(parsed) <= LONG + 100
+    assert sorted(trained + held) == [*range(10_000)]
+    assert 1800 < len(held) < 2200
+    assert held[0] > 7500
+    assert sides(start(data)) == [trained, held]
+
+
+def test_a_log_with_its_newest_row_first_is_read_whole(tmp_path, short_parts):
+    trained, held = sides(start(write(tmp_path / "log.csv", range(9999, -1, -1))))
+    assert (trained, held) == ([*range(8000)], [*range(8000, 10_000)])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("read", "row_bytes"),
+    [
+        (lambda log: start(log, rows_max=500), 30),  # for the keys of the known rows
+        (lambda log: open_file(log, FileFormat(sample="rare")), 10),
+        (lambda log: open_file(log, FileFormat(sample="blind"), independent=True), 10),
+    ],
+    ids=["training", "outline", "private survey"],
+)
+def test_memory_does_not_grow_with_a_log(tmp_path, short_parts, read, row_bytes):
+    read(write(tmp_path / "imports.csv", range(5000)))
+    short = write(tmp_path / "short.csv", range(10_000))
+    long = write(tmp_path / "long.csv", range(40_000))
+    assert peak_bytes(lambda: read(long)) - peak_bytes(lambda: read(short)) < 30_000 * row_bytes
+
+
+@pytest.mark.parametrize("usual", ["a", "0", ""])
+@pytest.mark.parametrize("files", [1, 40])
+def test_a_sample_has_the_whole_span_the_newest_rows_and_a_rare_label(
+    tmp_path, short_parts, usual, files
+):
+    rare = "1" if usual == "0" else "rare"
+    size = 20_000 // files
+    for file in range(files):
+        rows = range(file * size, (file + 1) * size)
+        write(tmp_path / f"{file}.csv", rows, lambda row: rare if row == 7777 else usual)
+    table = open_file(tmp_path, FileFormat(sample="rare"))
+    rows = table.column("x").values.astype(int).tolist()
+    assert len(rows) <= LONG
+    assert {0, 7777, *range(20_000 - LONG // 2, 20_000)} <= {*rows}
+    assert np.diff(rows).max() < 2500
+    assert table.column("y").cell(rows.index(7777)) == (1 if usual == "0" else rare)
+
+
+def test_no_cell_decides_the_rows_of_a_blind_sample(tmp_path, short_parts):
+    plain = write(tmp_path / "plain.csv", range(20_000))
+    other = write(tmp_path / "other.csv", range(20_000), lambda row: "a" * (1 + row // 7777))
+    tables = [
+        open_file(log, FileFormat(sample="blind"), independent=True) for log in (plain, other)
+    ]
+    assert len(tables[0]) <= LONG
+    np.testing.assert_array_equal(tables[0].lines, tables[1].lines)
+
+
+@pytest.mark.long
+def test_730_files_need_few_passes_and_give_the_rows_of_one_file(tmp_path, monkeypatch):
+    folder = write_days(tmp_path / "days", 730)
+    parsed = count_parsed(monkeypatch)
+    arranged = []
+    arrange = ExampleBuilder.arranged
+    monkeypatch.setattr(
+        ExampleBuilder, "arranged", lambda *x, **y: arranged.append(1) or arrange(*x, **y)
+    )
+    assert len(open_file(folder)) == 7300
+    rows = start(folder)
+    times = [each.times for each in rows.folder.tail(["x"]).read(START_S + 10**6)]
+    assert len(parsed) < 200
+    assert len(arranged) < 30
+    np.testing.assert_array_equal(np.concatenate(times), START_S + 60 * np.arange(3300, 7300))
+    trained, held = sides(rows)
+    assert sorted(trained + held) == [*range(7300)]
+    assert 1400 < len(held) < 1520
+    assert held[0] > 5700
+    assert (rows.folder.oldest_s, rows.folder.newest_s) == (START_S, START_S + 60 * 7299)
+
+
+@pytest.mark.parametrize("deleted", [(), ("000.csv",)])
+def test_an_edit_of_an_old_file_among_many_replaces_its_rows(tmp_path, deleted):
+    folder = write_days(tmp_path / "days", 70)
+    rows = start(folder)
+    for name in deleted:
+        (folder / name).unlink()
+    write(folder / "005.csv", range(50, 59), lambda _: "rare")
+    (name,) = rows.folder.fresh()
+    rows.add(rows.folder.read(name), name)
+    labels = np.concatenate([side.targets for side in rows.readings.kept_once()])
+    assert np.count_nonzero(labels == 2) == 9
+    assert {*range(10, 700)} - {row for side in sides(rows) for row in side} == {59}
+    assert rows.folder.fresh() == []
+
+
+def test_an_invalid_file_among_many_is_refused_alone(tmp_path):
+    folder = write_days(tmp_path / "days", 70)
+    invalid = folder / "005.csv"
+    invalid.write_text(invalid.read_text().replace("53.5", "1,2").replace("55.5", "1,2"))
+    os.utime(invalid, (START_S, START_S))
+    rows = start(folder)
+    assert rows.folder.refused == ["005.csv"]
+    assert rows.readings.seen == 690
