@@ -71,6 +71,8 @@ class ExampleBuilder:
 
     # Whether the row in which a meter restarts has no increase, see `with_increases`.
     exact_increases = False
+    # Whether a long log would give other examples if it were read in parts.
+    needs_whole_log = False
     _scale: Scale | None = None
     _keeps_blanks = False
     _has_labels = False

@@ -5,7 +5,7 @@ The readers of tables are imported for the first table, so seeds and apps do wit
 
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final
@@ -159,8 +159,7 @@ class Folder:
         self._read_bytes = 0  # of text files only
         self._loaded: dict[GrowingFile, None] = {}  # in the order of reading
         self._missed = 0
-        # A forecast merges the older rows of its whole log, and a grid needs all changes.
-        self._reads_parts = not (schema.ahead or schema.grid)
+        self._reads_parts = not (self._builder.needs_whole_log or schema.grid)
         self._groups: dict[str, list[str]] = {}
 
     @property
@@ -280,8 +279,7 @@ class Folder:
         """Not under privacy, where no row may decide how the others are read."""
         from gossipfl.data.readers.text.together import group_files
 
-        schema = self.schema
-        if schema.independent or schema.is_signal or schema.grid or schema.ahead:
+        if self.schema.independent or self.schema.is_signal or not self._reads_parts:
             return
         rotated = rotated_logs(self.path)
         new = (x for x in names if not (self._files[x].was_read or x in rotated))
@@ -295,6 +293,14 @@ class Folder:
         if file.followed is None or not file.followed.has_more or file.seen is None:
             return 1.0
         return min(1.0, file.followed.cursor.mark.size / max(1, file.seen.size))
+
+    def later_parts(self, name: str) -> Iterator[tuple[Arrival, float, float]]:
+        """Those after a `read`, each with `share_read` before and after it. Raises DataError."""
+        start = 0.0
+        while start < (end := self.share_read(name)) < 1:
+            start = end
+            if (arrival := self.read(name)) is not None:
+                yield arrival, start, self.share_read(name)
 
     def group_of(self, name: str) -> list[str]:
         """The files whose examples `read` has returned for this name."""

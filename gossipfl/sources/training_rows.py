@@ -15,6 +15,7 @@ from attrs import Factory, evolve, frozen
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.machine_names import ONLY, PLACEHOLDER, are_periods, own_name
+from gossipfl.common.systems.memory import return_freed, return_medium_blocks
 from gossipfl.config import NodeConfig
 from gossipfl.data.cursors.files import STILL_S, rotated_logs, size_of
 from gossipfl.data.dataset import Dataset, check_trainable, joined_rows
@@ -593,26 +594,22 @@ def _add_log(
 
     present: of a long log, only the first part. The others are read here.
     """
-    end = 1.0 if rows.folder is None else rows.folder.share_read(name)
+    done = 1.0 if rows.folder is None else rows.folder.share_read(name)
     parts = earlier if present is None else [*earlier, present]
-    first_share, _ = shares_of_files([end, 1 - end], share)
+    first_share, _ = shares_of_files([done, 1 - done], share)
     shares = shares_of_files([*map(len, parts)], first_share) if earlier else [first_share]
     for part, newest_share in zip(parts, shares, strict=False):
         rows.add(part, name, newest_share=newest_share, is_rotated=part is not present)
-    start = 0.0
-    while start < end < 1:
-        assert rows.folder is not None
-        start = end
-        try:
-            later = rows.folder.read(name)
-        except DataError as error:
-            observer.emit("data.refused", file=name, reason=str(error))
-            return
-        end = rows.folder.share_read(name)
-        if later is None:
-            continue
-        # Under privacy, the place of a row alone decides its side, wherever a part begins.
-        if rows.privacy is None and later.origin is not None:
-            later = evolve(later, origin=evolve(later.origin, start=None))
-        _, newest_share, _ = shares_of_files([start, end - start, 1 - end], share)
-        rows.add(later, name, newest_share=newest_share)
+    if done < 1:
+        return_medium_blocks()  # the rows that stay would lie between the freed parts
+    try:
+        for later, start, end in rows.folder.later_parts(name) if rows.folder else ():
+            assert later.origin is not None
+            # Under privacy, the place of a row alone decides its side, wherever a part begins.
+            origin = evolve(later.origin, start=None) if rows.privacy is None else later.origin
+            _, newest_share, _ = shares_of_files([start, end - start, 1 - end], share)
+            rows.add(evolve(later, origin=origin), name, newest_share=newest_share)
+    except DataError as error:
+        observer.emit("data.refused", file=name, reason=str(error))
+    if done < 1:
+        return_freed()

@@ -52,7 +52,7 @@ class Block:
         return out_of_reach(held, rows), held
 
 
-def shares_of_files(sizes: Sequence[int], share: float) -> list[float]:
+def shares_of_files(sizes: Sequence[float], share: float) -> list[float]:
     """For files in the order of time: the part of each that lies in this last share of all."""
     left = share * sum(sizes)
     shares = []

@@ -289,7 +289,8 @@ class GrowingFile:
             examples = self._extend(table, first_line) if len(table) else None
         except TooFewRows:
             examples = None
-        self.has_more = self.cursor.mark.size - size > PART_BYTES // 2
+        end = self.cursor.mark.size
+        self.has_more = end - size > PART_BYTES // 2 and end < (size_of(path) or 0)
         if examples is None:
             return None
         fresh = self._fresh(examples.timeline, first_line)

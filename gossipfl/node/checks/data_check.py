@@ -16,6 +16,7 @@ from gossipfl.data.quality.checks.stuck import Stuck
 from gossipfl.data.quality.finding import Reference
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.recordings.folder import has_pictures, recordings_in
+from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.schema_inference.opening import survey_file
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.fleet.columns import describe_stuck
@@ -56,14 +57,19 @@ def check_data(config: NodeConfig, home: Home | None) -> Iterator[Finding]:
         yield Finding("data", "failed", str(error), REMEDY)
 
 
+def _read_parts(source: Source, names: list[str]) -> Iterator[Arrival | None]:
+    for name in names:
+        yield source.read(name)
+        yield from (later for later, _, _ in source.later_parts(name))
+
+
 def _read(source: Source, manifest: Manifest) -> Iterator[Finding]:
     schema = manifest.schema
     data = source.recording
     rows = 0
     has_labels = False
     names = source.fresh()
-    for name in names if source.single is None else [source.single]:
-        arrival = source.read(name)
+    for arrival in _read_parts(source, names if source.single is None else [source.single]):
         if arrival is None or (usable := without_blanks(arrival.dataset)) is None:
             continue
         rows += len(usable)

@@ -22,6 +22,8 @@ from gossipfl.tasks.forecasting.series import Series
 class ForecastBuilder(ExampleBuilder):
     """An example is a step that is forecast from an earlier one; see examples.py."""
 
+    needs_whole_log = True  # it merges the older rows
+
     def resampling(self, given: FileFormat) -> Resampling:
         """Forecasts always need means, even if their schema has no kinds."""
         return attrs.evolve(self._by_kinds(given), for_forecast=True)

@@ -77,7 +77,7 @@ def read_together(group: Sequence[Path], selection: Selection, given: FileFormat
         if any("line" in note for note in table.notes) or not _continue_each_other(table):
             return []
         ends = np.searchsorted(table.lines, last_lines, "right")
-        tables = []
+        tables: list[Table] = []
         for path, start, end, above in zip(group, (0, *ends), ends, (1, *last_lines), strict=False):
             own = table.take(slice(start, end))
             # A file with another decimal mark has hardly any numbers here.
