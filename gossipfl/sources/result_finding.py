@@ -8,18 +8,14 @@ from typing import Final
 from gossipfl.data.cursors.files import scan
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.named_rows import own_inputs
-from gossipfl.data.readers.endings import is_text
+from gossipfl.data.readers.common_format import load_head
 from gossipfl.data.readers.faults import file_errors
-from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
-from gossipfl.data.readers.text.appended import complete_size
-from gossipfl.data.readers.text.reader import begin_text
 from gossipfl.data.results.reader import ResultFile
 from gossipfl.data.table import Table
 from gossipfl.errors import DataError
 from gossipfl.sources.folder import Folder
 
-_HEAD_BYTES: Final = 2**15
 _COMPARED_FILES: Final = 8
 
 
@@ -42,8 +38,4 @@ def _first_rows(source: Folder, target: str) -> Iterator[Table]:
     for name in sorted(stamps, key=lambda name: -stamps[name].size)[:_COMPARED_FILES]:
         path = source.path / name
         with suppress(DataError), file_errors(path):
-            if is_text(path):
-                size = complete_size(path, min(_HEAD_BYTES, stamps[name].size))
-                yield begin_text(path, selection, source.format, size=size)[0]
-            else:
-                yield load_one(path, selection, source.format)
+            yield load_head(path, selection, source.format)

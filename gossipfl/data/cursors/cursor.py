@@ -69,14 +69,12 @@ class Cursor:
 
     mark: of the part that has been read. It is all that a restart has to keep.
     reader: for the next lines, or None if the first rows have to be read for that.
-    knows_types: whether each column had a value in those rows.
     """
 
     path: Path
     mark: Mark = Factory(Mark)
     reader: LineReader | None = None
     is_log: bool = False
-    knows_types: bool = False
 
     @property
     def knows_layout(self) -> bool:
@@ -111,7 +109,6 @@ class Cursor:
             self.mark = Mark.of(self.path, size)
         self.is_log = query.is_log(table)
         self.reader = reader
-        self.knows_types = not any(each.missing.all() for each in table.columns)
         return Rows(table, first_line, self.is_log, is_start=True)
 
     def read(self, query: Query, most: int | None = None) -> Rows:

@@ -23,7 +23,7 @@ from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.appended import complete_size
 from gossipfl.data.readers.text.reader import begin_text
-from gossipfl.data.table import Column
+from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
 
 # Bytes of a file that usually show its format.
@@ -31,6 +31,13 @@ PART_BYTES: Final = 64 * 1024
 FILES_MAX: Final = 100
 SET_CLOCK: Final = "2001"
 _LEADING_TIME: Final = re.compile(r".*\n(\d{4}-\d\d-\d\d[T ]\d\d:[-+\d:.Z]+)[,;\t|]")
+
+
+def load_head(path: Path, selection: Selection, given: FileFormat) -> Table:
+    """The first rows of a text file, or all of another one. Raises DataError and OSError."""
+    if not is_text(path):
+        return load_one(path, selection, given)
+    return begin_text(path, selection, given, size=complete_size(path, PART_BYTES))[0]
 
 
 def with_common_format(
@@ -68,12 +75,9 @@ def in_time_order(
 
 def _first_s(path: Path, selection: Selection, given: FileFormat) -> float | None:
     with contextlib.suppress(DataError, OSError):
-        if not is_text(path):
-            table = load_one(path, selection, given)
-        elif (first_s := _leading_time_s(path, given)) is not None:
+        if is_text(path) and (first_s := _leading_time_s(path, given)) is not None:
             return first_s
-        else:
-            table, _ = begin_text(path, selection, given, size=complete_size(path, PART_BYTES))
+        table = load_head(path, selection, given)
         return order(lengthen(table, selection.target, selection.names)).oldest_s(given.zone)
     return None
 

@@ -16,7 +16,7 @@ from gossipfl.data.cleaning.log_clock import clock_of_log
 from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.cursors.cursor import Cursor, Query, Rows
-from gossipfl.data.cursors.files import Checksum, Mark, size_of
+from gossipfl.data.cursors.files import Checksum, size_of
 from gossipfl.data.cursors.rotated import rotated
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
@@ -99,7 +99,6 @@ class GrowingFile:
         self._context = self._before = NO_CONTEXT
         self._grid: Grid | None = schema.grid
         self._newest_s = -math.inf
-        self._waiting: list[Rows] = []  # of `read_ahead`
         self._place = 0
         self._rate_hz = given.rate
         # A logger writes to its renamed file until it opens the new one. This reader stays there.
@@ -220,20 +219,11 @@ class GrowingFile:
             self._carry_context()
         return late
 
-    def read_ahead(self) -> None:
-        """Read new rows, whose examples the next `read_on` makes. Raises DataError.
-
-        That is faster if examples need a long context. Only after `continue_in`.
-        """
-        with file_errors(self.path), contextlib.suppress(TooFewRows):
-            self._waiting.append(self._taken(self.cursor.read(self._query(), PART_BYTES)))
-
     def restart(self, path: Path) -> None:
         """Read a file from its start next time, because it has replaced the former one."""
         self.cursor = Cursor(path)
         self.path = path
         self._rate_hz = self.format.rate
-        self._waiting = []
         self._checksum = Checksum()
         self.report.unknown.clear()
         self.report.late_lines = []
@@ -244,19 +234,6 @@ class GrowingFile:
         if before is not None:  # its lines come before those of the new file
             before = attrs.evolve(before, lines=before.lines - before.lines.max() - 1)
         self._before = Context(before, self._context.from_s, self._newest_s)
-
-    def continue_in(self, path: Path, start: int) -> bool:
-        """Read another file from this byte on, as if its rows had been appended.
-
-        That saves finding the layout and the types again. Returns False if these are uncertain.
-        """
-        if not (self.cursor.knows_layout and self.cursor.knows_types):
-            return False
-        self.path = self.cursor.path = path
-        with file_errors(path):
-            self.cursor.mark = Mark.of(path, start)
-        self.report.unknown.clear()
-        return True
 
     def unload(self) -> None:
         """Release the newest rows from memory. They are read again if the file grows."""
@@ -277,16 +254,11 @@ class GrowingFile:
         """path: where the file is now."""
         size = self.cursor.mark.size
         self.cursor.path = path
-        parts = self._waiting
-        self._waiting = []
         try:
-            parts.append(self._taken(self.cursor.read(self._query(), PART_BYTES)))
+            rows = self._taken(self.cursor.read(self._query(), PART_BYTES))
             self._extend_checksum()
-            table = parts[-1].table
-            first_line = parts[0].first_line
-            if len(parts) > 1:
-                table = joined(table.source, [each.table for each in parts])
-            examples = self._extend(table, first_line) if len(table) else None
+            first_line = rows.first_line
+            examples = self._extend(rows.table, first_line) if len(rows.table) else None
         except TooFewRows:
             examples = None
         end = self.cursor.mark.size

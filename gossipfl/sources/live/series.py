@@ -5,9 +5,9 @@ that has been rotated.
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from itertools import pairwise
+from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
@@ -16,16 +16,14 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.readers.text.appended import read_header
+from gossipfl.data.readers.text.together import FILES_MAX, group_files, joined_copy
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.store.examples import GrowingFile
 from gossipfl.errors import DataError
 from gossipfl.sources.folder import GROWING_SCANS, GROWN_SHARE
-from gossipfl.tasks.registry import task_of
 
 # Files before a changed one that are read again with it, as the context of its examples.
 CONTEXT_FILES: Final = 32
-# Of finished files whose examples are made in one step.
-TOGETHER_BYTES: Final = 2_000_000
 
 
 class DaySeries:
@@ -42,10 +40,10 @@ class DaySeries:
         self._sizes: dict[str, int] = {}  # bytes that have been read of each file
         self._reader: GrowingFile | None = None
         self._used: object = None
-        self._next: dict[str, str] = {}  # the file after each one
-        self._waiting_bytes = 0
+        self._finished: list[str] = []  # all but the last two files
         self._scans = 0
         self._header = b""
+        self._ahead: set[str] = set()  # due files that were read with an earlier one
         self.unknown: dict[str, Counter[str]] = {}
         self.refused: set[str] = set()
         self.oldest_s: float | None = None
@@ -62,7 +60,7 @@ class DaySeries:
             self.unknown.pop(name, None)
             self.refused.discard(name)
         names = sorted(sizes)
-        self._next = dict(pairwise(names))
+        self._finished = names[:-2]
         changed = [name for name in names if sizes[name] != self._sizes.get(name)]
         if not changed:
             return []
@@ -95,71 +93,72 @@ class DaySeries:
                 return True
         return False
 
-    def _may_wait(self, path: Path) -> bool:
-        """Whether to make its examples with those of the next file.
-
-        Each time, a forecast goes through two months of earlier rows.
-        """
-        following = self._next.get(path.name)
-        is_alone = task_of(self._builder.schema).answers_each_row
-        if is_alone or following is None or following not in self._next:
-            return False
-        with file_errors(path):
-            self._waiting_bytes += path.stat().st_size
-        is_same = _read_header(self._folder / following) == self._header
-        return is_same and self._waiting_bytes < TOGETHER_BYTES
-
     def skip(self, name: str) -> None:
         """Instead of `read`, for a file that lacks columns."""
         self._reader = None
         with file_errors(self._folder / name):
             self._sizes[name] = (self._folder / name).stat().st_size
 
-    def read(self, name: str, given: FileFormat, used: object) -> tuple[Arrival | None, FileFormat]:
+    def read(
+        self, name: str, given: FileFormat, used: object, is_usable: Callable[[str], bool]
+    ) -> tuple[Arrival | None, FileFormat]:
         """The new examples, and the format with what the file has shown.
 
-        used: the cluster's columns that the file has. Raises DataError, once for each file.
+        Finished days are read together, because each time a forecast goes through two months of
+        earlier rows.
+
+        used: the cluster's columns that the file has.  is_usable: of a later file.
+        Raises DataError, once for each file.
         """
-        path = self._folder / name
-        reader = self._reader
+        if name in self._ahead:
+            self._ahead.remove(name)
+            return None, given
         self._scans = 0
-        before = self._header
-        self._header = _read_header(path)
-        is_continued = False
-        if reader is None or used != self._used:
-            reader = GrowingFile(path, self._builder, given, self._runs)
-        elif reader.path != path:
-            # Hundreds of days take six times as long if each is examined.
-            is_continued = before == self._header and reader.continue_in(path, len(before))
-            if not is_continued:
-                reader.restart(path)
-        self._reader = reader
+        if used != self._used:
+            self._reader = None
         self._used = used
-        reader.format = given
+        path = self._folder / name
+        is_begun = self._reader is not None and self._reader.path == path
+        # Under privacy, no row may decide how the others are read.
+        if name in self._finished and not (is_begun or self._builder.schema.independent):
+            later = [x for x in self._finished if x > name][:FILES_MAX]
+            group, *_ = group_files(self._folder / x for x in (name, *later))
+            group = [path, *takewhile(lambda each: is_usable(each.name), group[1:])]
+            # After an error they are read one by one, so that it names the right file and line.
+            self._finished = self._finished[self._finished.index(group[-1].name) + 1 :]
+            with suppress(DataError, OSError), joined_copy(group) as (copy, _):
+                sizes = {each.name: each.stat().st_size for each in group}
+                found = self._read(copy, given, [*sizes])
+                self._sizes |= sizes
+                self._ahead = sizes.keys() - {name}
+                return found
         try:
-            arrival = None
-            if is_continued and self._may_wait(path):
-                reader.read_ahead()
-            else:
-                arrival = reader.read_on()
-                self._waiting_bytes = 0
-            self._sizes[name] = reader.cursor.mark.size
+            return self._read(path, given, [name])
         except DataError:
             self.skip(name)
-            if is_continued:  # alone it can be valid, and an error names the right line
-                return self.read(name, given, used)
             if name in self.refused:
                 return None, given
             self.refused.add(name)
             raise
-        self.refused.discard(name)
-        self.unknown[name] = reader.report.unknown.copy()
+
+    def _read(
+        self, path: Path, given: FileFormat, names: Sequence[str]
+    ) -> tuple[Arrival | None, FileFormat]:
+        """names: of the files whose rows it has."""
+        with file_errors(path):
+            self._header = read_header(path)
+        reader = self._reader or GrowingFile(path, self._builder, given, self._runs)
+        self._reader = None
+        if reader.path != path:
+            reader.restart(path)
+        reader.format = given
+        arrival = reader.read_on()
+        self._reader = reader
+        self._sizes[path.name] = reader.cursor.mark.size
+        self.refused.difference_update(names)
+        self.unknown |= {name: Counter() for name in names}
+        self.unknown[path.name] = reader.report.unknown.copy()
         known = self.oldest_s, self.newest_s, reader.report.oldest_s, reader.report.newest_s
         times = [each for each in known if each is not None]
         self.oldest_s, self.newest_s = min(times, default=None), max(times, default=None)
         return arrival, reader.format
-
-
-def _read_header(path: Path) -> bytes:
-    with file_errors(path):
-        return read_header(path)

@@ -198,7 +198,9 @@ class LiveSource(Source):
         if (used := self._used(name)) is None or self._has_former_step(name):
             self._series.skip(name)
             return None
-        arrival, self.format = self._series.read(name, self.format, used)
+        arrival, self.format = self._series.read(
+            name, self.format, used, lambda later: not self._has_former_step(later)
+        )
         return arrival
 
     @property

@@ -185,8 +185,8 @@ def test_forecasts_get_the_same_hours_from_days_that_are_read_together(rig, monk
     offer = Outline(columns=(power,), rows=4608, step_s=300.0, span_s=2e6)
     options = corrected({}, {"target": ["power"], "ahead": 24})
     schema, found = propose("rooms", {"a": offer}, options).manifest.schema, []
-    for size in (0, 30_000):
-        monkeypatch.setattr(series, "TOGETHER_BYTES", size)
+    for count in (1, 6):
+        monkeypatch.setattr(series, "FILES_MAX", count - 1)
         source = open_source(rig.config, schema)
         found.append([each.times for each in map(source.read, source.fresh()) if each])
     daily, together = found

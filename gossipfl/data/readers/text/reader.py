@@ -2,7 +2,6 @@
 
 import itertools
 import operator
-import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
@@ -412,32 +411,37 @@ def _read(
         heading=text.heading,
         written_s=text.file.path.stat().st_mtime,
     )
-
-    def read_parts() -> Iterator[Table]:
-        nonlocal reader
-        # A document can only be read as a whole.
-        is_sample = given.sample and text.records is not read_document
-        count = most_rows(len(wanted)) if is_sample else sys.maxsize
-        with file.open() as lines:
-            for first in itertools.chain([next(lines, "")], lines):
-                part = itertools.chain([first], itertools.islice(lines, count - 1))
-                table, reader = reader.read(
-                    filter(None, part),
-                    min(count, text.rows),
-                    quoted=file.quoted,
-                    ended=file.ended,
-                    wants_new_names=text.has_first_names,
-                )
-                yield table
-                count = most_rows(len(wanted)) // 4
-
-    table, *later = sampled(read_parts(), selection, given)
-    table = joined(source, [table, *later]) if later else table
+    table, reader = _read_rows(text, reader, selection)
     doubts = [file.doubt] if file.doubt else []
     doubts += [Doubt(f"a file has no column {own}, so {x} is read") for x, own in former.items()]
     written = "" if text.records else layout.describe(file.encoding)
     notes = (*layout.notes, *doubts, *table.notes)
     return attrs.evolve(table, notes=notes, written=written), reader
+
+
+def _read_rows(text: _Text, reader: LineReader, selection: Selection) -> tuple[Table, LineReader]:
+    """All rows, or the sample that `FileFormat.sample` asks for."""
+    file = text.file
+    most = most_rows(len(reader.wanted))
+
+    def read(lines: Iterator[str], rows: int) -> Table:
+        nonlocal reader
+        table, reader = reader.read(
+            lines, rows, quoted=file.quoted, ended=file.ended, wants_new_names=text.has_first_names
+        )
+        return table
+
+    def read_parts(lines: Iterator[str]) -> Iterator[Table]:
+        yield read(itertools.islice(lines, most), min(most, text.rows))
+        for first in lines:
+            yield read(itertools.chain([first], itertools.islice(lines, most // 4)), most // 4 + 1)
+
+    with file.open() as lines:
+        # A document can only be read as a whole.
+        if not reader.given.sample or text.records is read_document:
+            return read(lines, text.rows), reader
+        first, *later = sampled(read_parts(lines), selection, reader.given)
+    return joined(first.source, [first, *later]) if later else first, reader
 
 
 def with_whole(wanted: Sequence[Wanted], names: Collection[str]) -> list[Wanted]:
