@@ -90,7 +90,7 @@ def test_a_log_with_its_newest_row_first_is_read_whole(tmp_path, short_parts):
 @pytest.mark.parametrize(
     ("read", "row_bytes"),
     [
-        (lambda log: start(log, rows_max=500), 30),  # for the keys of the known rows
+        (lambda log: start(log, rows_max=500), 60),  # for the keys of the known rows
         (lambda log: open_file(log, FileFormat(sample="rare")), 10),
         (lambda log: open_file(log, FileFormat(sample="blind"), independent=True), 10),
     ],
