@@ -33,6 +33,11 @@ def most_rows(columns: int) -> int:
     return min(ROWS_MAX, max(STRETCHES, CELLS_MAX // max(1, columns)))
 
 
+def may_be_sample(table: Table) -> bool:
+    """False if it is certain that the table has all rows of its log."""
+    return len(table) >= most_rows(max(len(table.header), len(table.columns))) // 4
+
+
 def sampled(tables: Iterable[Table], selection: Selection, given: FileFormat) -> list[Table]:
     """Successive tables, each with its rows of the sample that `given.sample` asks for.
 

@@ -24,6 +24,7 @@ from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import find_name, name_words, without_unit
 from gossipfl.data.cleaning.survey import TRANSPORT
+from gossipfl.data.readers.sample import may_be_sample
 from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.data.resampling.inference import names_diagnostic, presume_kind
 from gossipfl.data.results.marks import mark_of
@@ -106,6 +107,7 @@ class PrivateModel:
         notes = Notes(config.state / NOTES, json.dumps([self._targets, self._named]))
         self._mechanisms = Mechanisms(records, self._privacy, self._targets, notes)
         self._share_of_day = 1.0  # that the rows of live sensors cover
+        self._may_be_sample = False
 
     def make(self, cluster: str) -> Manifest:
         machines = () if self._config.has_only_calls else self._config.machines
@@ -150,6 +152,7 @@ class PrivateModel:
         if timeline is None:
             return None
         table = timeline.table
+        self._may_be_sample |= may_be_sample(table)
         times = rows.times_of(timeline)
         if self._privacy.has_days and (days_of_times(times) == NO_DAY).all():
             raise DataError(NEEDS_TIMES.format(source=table.source))
@@ -194,6 +197,8 @@ class PrivateModel:
     def _note_reading(self, times: Float64Array) -> None:
         if not self._privacy.has_days:
             rows_max = self._config.rows_max // len(self._config.machines)
+            if self._may_be_sample:  # then the log can have more rows than training keeps
+                rows_max = 0
             note = partial(note_measured, self._records.rows, times, rows_max)
             self._mechanisms.before_reading.append(note)
 
