@@ -388,7 +388,8 @@ def read_rows(
     else:
         rotated = rotated_logs(source.path).get(source.single, ())
         earlier = _read_rotated(found, rotated, arrival, observer)
-        _add_log(found, source.single, earlier, arrival, config.validation, observer)
+        with readings.adding_many():
+            _add_log(found, source.single, earlier, arrival, config.validation, observer)
         if arrival is not None:
             found.note_doubts(arrival.dataset, observer)
     if source.takes_results:

@@ -61,6 +61,9 @@ NO_CONTEXT: Final = Context()
 LATE_LINES_MAX: Final = 10_000
 # Bytes whose examples are made at a time.
 PART_BYTES: Final = 6 * 2**20
+# A row is in many windows, so a part of a long log has about this many inputs at most.
+PART_INPUTS: Final = 3_000_000
+PART_ROWS_MIN: Final = 10_000
 
 
 class GrowingFile:
@@ -99,6 +102,7 @@ class GrowingFile:
         self._context = self._before = NO_CONTEXT
         self._grid: Grid | None = schema.grid
         self._newest_s = -math.inf
+        self._part_bytes = PART_BYTES
         self._place = 0
         self._rate_hz = given.rate
         # A logger writes to its renamed file until it opens the new one. This reader stays there.
@@ -116,12 +120,15 @@ class GrowingFile:
         # Lines are counted, because under privacy no cell may decide where a part ends.
         lines = most_rows(len(self._schema.row_columns))
         with file_errors(self.path):
-            first = size_of_lines(self.path, lines, size) if in_parts else size
+            is_long = in_parts and size_of_lines(self.path, lines, size) < size
+            lines = min(lines, max(PART_ROWS_MIN, PART_INPUTS // self._schema.inputs))
+            first = size_of_lines(self.path, lines, size) if is_long else size
         if first < size:
             with contextlib.suppress(DataError):  # all rows decide
                 arrival = self._read_start(first, size)
                 if not self.cursor.is_log:
                     self.has_more = self.cursor.mark.size < size
+                    self._part_bytes = min(first, PART_BYTES)
                     return arrival
         return self._read_start(size, size)
 
@@ -255,14 +262,14 @@ class GrowingFile:
         size = self.cursor.mark.size
         self.cursor.path = path
         try:
-            rows = self._taken(self.cursor.read(self._query(), PART_BYTES))
+            rows = self._taken(self.cursor.read(self._query(), self._part_bytes))
             self._extend_checksum()
             first_line = rows.first_line
             examples = self._extend(rows.table, first_line) if len(rows.table) else None
         except TooFewRows:
             examples = None
         end = self.cursor.mark.size
-        self.has_more = end - size > PART_BYTES // 2 and end < (size_of(path) or 0)
+        self.has_more = end - size > self._part_bytes // 2 and end < (size_of(path) or 0)
         if examples is None:
             return None
         fresh = self._fresh(examples.timeline, first_line)
