@@ -18,7 +18,15 @@ from gossipfl.adapters.learner import guarded
 from gossipfl.adapters.loading import load
 from gossipfl.adapters.project import find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
-from gossipfl.cluster.arrays import Array, ArraySpec, Layout, describe, freeze, reader_of, start_of
+from gossipfl.cluster.arrays import (
+    Array,
+    ArrayLayout,
+    ArraySpec,
+    describe,
+    freeze,
+    reader_of,
+    start_of,
+)
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.pieces import hash_pieces
 from gossipfl.cluster.start import Read, Start
@@ -59,11 +67,11 @@ class WeightSearch:
             raise ConfigError(f"the app's model has no float array. {ONLY_ARRAYS}")
         specs = describe(named, kept=True)
         fixed = guarded("making of arrays", marked_frozen, named, modules)
-        layout = Layout(specs)
+        layout = ArrayLayout(specs)
         if not fixed and self.arrays is None and layout.size > PARAMETERS_MAX:
             fixed = self._find_unchanged(named, layout)
         with_frozen = freeze(specs, fixed)
-        return named, with_frozen if Layout(with_frozen).size else specs
+        return named, with_frozen if ArrayLayout(with_frozen).size else specs
 
     def own_weights(self, manifest: ForeignManifest) -> Read | None:
         """What the app makes on this device, if that has the cluster's shapes.
@@ -107,7 +115,7 @@ class WeightSearch:
             self.say(f"the first weights are the client's, not the server's: {error}")
             return {}
 
-    def _find_unchanged(self, named: Mapping[str, Array], layout: Layout) -> set[str]:
+    def _find_unchanged(self, named: Mapping[str, Array], layout: ArrayLayout) -> set[str]:
         """Many apps freeze layers only while they train, or leave them out of the optimizer."""
         context = evolve(with_project_settings(self.source, self.context), state={})
         try:

@@ -15,7 +15,7 @@ from gossipfl.adapters.context import MissingSetting, NodeContext
 from gossipfl.adapters.learner import Trained
 from gossipfl.adapters.metrics import evaluation, loss_in, rows_in
 from gossipfl.adapters.running_statistics import names_for_app
-from gossipfl.cluster.arrays import Array, Layout
+from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation
 
@@ -59,7 +59,7 @@ class MissingRecord(KeyError):
 class FlowerModel:
     """A ClientApp and the context that it keeps between messages."""
 
-    def __init__(self, app: object, layout: Layout, context: NodeContext) -> None:
+    def __init__(self, app: object, layout: ArrayLayout, context: NodeContext) -> None:
         """Raises ConfigError if `app` is not a ClientApp."""
         if not isinstance(app, ClientApp):
             raise ConfigError(f"--flower names a {type(app).__name__}, not a flwr ClientApp")
@@ -116,7 +116,7 @@ class FlowerModel:
 
 def initial_arrays(app: object, context: NodeContext) -> dict[str, Any]:
     """The initial arrays of an app with a client_fn. Raises ConfigError for other apps."""
-    found = FlowerModel(app, Layout([]), context).initial_arrays()
+    found = FlowerModel(app, ArrayLayout([]), context).initial_arrays()
     if not found:
         raise ConfigError(
             "a ClientApp does not say which arrays it trains, its server does: name what makes "

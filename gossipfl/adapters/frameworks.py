@@ -20,7 +20,7 @@ from gossipfl.adapters.project import find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
 from gossipfl.adapters.sklearn import EstimatorModel
 from gossipfl.adapters.torch import ModuleModel
-from gossipfl.cluster.arrays import Array, Layout
+from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.signatures import signature_of
 from gossipfl.errors import ConfigError, TrainingFailed
@@ -147,7 +147,9 @@ def _difference(manifest: ForeignManifest, source: str, context: NodeContext) ->
     return "; ".join(differences)
 
 
-def open_model(framework: str, found: Any, layout: Layout, context: NodeContext) -> ForeignModel:
+def open_model(
+    framework: str, found: Any, layout: ArrayLayout, context: NodeContext
+) -> ForeignModel:
     if framework == "flower":
         from gossipfl.adapters.flower import FlowerModel  # takes a second, needs flwr
 
@@ -201,7 +203,7 @@ def _of_client(framework: str, source: str, context: NodeContext) -> dict[str, A
     its server starts, or the result of its first training.
     """
     found = load(source)
-    model = guarded("start", open_model, framework, found, Layout([]), context)
+    model = guarded("start", open_model, framework, found, ArrayLayout([]), context)
     assert isinstance(model, ClientModel)
     named = guarded("making of arrays", model.initial_arrays)
     if named:

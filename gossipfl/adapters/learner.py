@@ -24,7 +24,7 @@ from gossipfl.adapters.ties import (
     resting_ranges,
     with_ties,
 )
-from gossipfl.cluster.arrays import Array, Layout
+from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.common.arrays import Vector
 from gossipfl.errors import GossipFLError, StateError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit, Metric
@@ -85,7 +85,7 @@ class ForeignLearner:
         node's own. Training continues the own ones, so that neighbours get those of its rows.
     """
 
-    def __init__(self, layout: Layout, model: ForeignModel, *, corrected: bool) -> None:
+    def __init__(self, layout: ArrayLayout, model: ForeignModel, *, corrected: bool) -> None:
         self._layout = layout
         self._model = model
         self._corrected = corrected
@@ -259,7 +259,7 @@ class ForeignLearner:
         self._local, _ = read_snapshot(self._layout, snapshot)
 
 
-def read_snapshot(layout: Layout, snapshot: bytes) -> tuple[list[Array], Ties]:
+def read_snapshot(layout: ArrayLayout, snapshot: bytes) -> tuple[list[Array], Ties]:
     """The arrays that are not shared, and the ties. Raises StateError."""
     local = layout.local()
     if len(snapshot) > sum(array.nbytes for array in local) + HEAD_MAX:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import numpy as np
 
-from gossipfl.cluster.arrays import RUNNING, Array, Layout
+from gossipfl.cluster.arrays import RUNNING, Array, ArrayLayout
 
 MEAN, VARIANCE = RUNNING
 # Parts of the names that Keras and Flax use, in arrays that an app names itself.
@@ -38,7 +38,7 @@ def names_for_app(names: Sequence[str]) -> list[str]:
     return numbers if is_list else list(names)
 
 
-def averaged_statistics(layout: Layout) -> dict[int, Array]:
+def averaged_statistics(layout: ArrayLayout) -> dict[int, Array]:
     """Initial values of the statistics that an agreement treats as shared, by position.
 
     This concerns clusters of version 0.1.0, and apps with other names.

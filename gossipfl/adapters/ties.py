@@ -16,14 +16,14 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.cluster.arrays import Array, Layout
+from gossipfl.cluster.arrays import Array, ArrayLayout
 
 # By the position of a copy, the position of the array that counts.
 Ties = dict[int, int]
 NOISE: Final = 2.0**-5  # float16 resolves it, and a training still works
 
 
-def made_distinct(layout: Layout, arrays: list[Array]) -> list[Array]:
+def made_distinct(layout: ArrayLayout, arrays: list[Array]) -> list[Array]:
     """The arrays for a trial training. Those that equal another one get some noise."""
     rng = np.random.default_rng(0)
     found = list(arrays)
@@ -35,7 +35,7 @@ def made_distinct(layout: Layout, arrays: list[Array]) -> list[Array]:
     return found
 
 
-def find_ties(layout: Layout, returned: Sequence[object]) -> Ties:
+def find_ties(layout: ArrayLayout, returned: Sequence[object]) -> Ties:
     """The ties in the result of a training that began with `made_distinct` arrays."""
     if len(returned) != len(layout.specs):  # an app without rows can return anything
         return {}
@@ -62,20 +62,20 @@ def with_ties(arrays: Sequence[Array], ties: Ties) -> list[Array]:
     return [arrays[ties[at]].copy() if at in ties else array for at, array in enumerate(arrays)]
 
 
-def resting_ranges(layout: Layout, ties: Ties) -> list[slice]:
+def resting_ranges(layout: ArrayLayout, ties: Ties) -> list[slice]:
     """The places of the copies in the vector."""
     shared = (place for place, spec in enumerate(layout.specs) if spec.shared)
     pairs = zip(shared, layout.ranges, strict=True)
     return [slice(*span) for place, span in pairs if place in ties]
 
 
-def are_possible(layout: Layout, ties: Ties) -> bool:
+def are_possible(layout: ArrayLayout, ties: Ties) -> bool:
     """Whether each tie joins two shared arrays of the same shape."""
     shapes = {place: spec.shape for place, spec in enumerate(layout.specs) if spec.shared}
     return all(copy in shapes and shapes[copy] == shapes.get(last) for copy, last in ties.items())
 
 
-def _equal_groups(layout: Layout, arrays: Sequence[object]) -> list[list[int]]:
+def _equal_groups(layout: ArrayLayout, arrays: Sequence[object]) -> list[list[int]]:
     """The positions of shared arrays that have the same bits."""
     groups = defaultdict[object, list[int]](list)
     for place, (spec, array) in enumerate(zip(layout.specs, map(np.asarray, arrays), strict=True)):

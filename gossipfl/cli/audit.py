@@ -18,10 +18,10 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.common.paths import readable
 from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import ConfigError, StateError
-from gossipfl.fleet.audit.chain import Entry, Span
+from gossipfl.fleet.audit.chain import ChainEntry, Span
 from gossipfl.fleet.audit.outflow import Outflow, list_outflow
 from gossipfl.fleet.audit.trail import Terms
-from gossipfl.fleet.audit.verification import Problem, Report, verify
+from gossipfl.fleet.audit.verification import Problem, VerifiedChain, verify
 from gossipfl.node.checks.learning_check import stored_agreement
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.observer import Observer
@@ -114,7 +114,7 @@ def _print_outflow(leaves: list[Outflow]) -> None:
             click.echo(f"  {each.what}\n      to {each.to}: {clean_text(each.form)}")
 
 
-def _missing(report: Report, since: str) -> str:
+def _missing(report: VerifiedChain, since: str) -> str:
     text = f"no entry has the hash {since}: the chain was rewritten or begun again"
     if report.history is not None:
         text += ", or this hash is from before " + _time(report.entries[0].span.first_s)
@@ -128,7 +128,7 @@ def _plain(span: Span) -> dict[str, Any]:
 
 
 def _print(
-    report: Report, problems: list[Problem], noted: Entry | None, newest: str | None
+    report: VerifiedChain, problems: list[Problem], noted: ChainEntry | None, newest: str | None
 ) -> None:
     if not report.entries and not problems:
         click.echo("The chain begins when the node runs next.")

@@ -13,9 +13,9 @@ from gossipfl.cli.support.swarm_page import open_page
 from gossipfl.cli.support.tolerant_output import tolerate_lost_readers
 
 if TYPE_CHECKING:
-    from gossipfl.lab.swarm.demo import Report
+    from gossipfl.lab.swarm.demo import WearablesReport
     from gossipfl.lab.swarm.page import SwarmPage
-    from gossipfl.lab.swarm.thermostats import Report as Thermostats
+    from gossipfl.lab.swarm.thermostats import ThermostatsReport
 
 ROOMS = "rooms"
 PUMPS = "pumps"
@@ -91,14 +91,14 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
             _print(_run(name, keep or Path(temporary), seed, page), as_json=as_json)
 
 
-def _print(report: "Report | Thermostats", *, as_json: bool) -> None:
+def _print(report: "WearablesReport | ThermostatsReport", *, as_json: bool) -> None:
     if as_json:
         print_json(report)
     else:
         from gossipfl.cli.output.demo_reports import print_thermostats, print_wearables
-        from gossipfl.lab.swarm.demo import Report
+        from gossipfl.lab.swarm.demo import WearablesReport
 
-        if isinstance(report, Report):
+        if isinstance(report, WearablesReport):
             print_wearables(report)
         else:
             print_thermostats(report)
@@ -114,7 +114,9 @@ def _show_machines(name: str, directory: Path, seed: int, *, as_json: bool) -> N
     show_machines(name, directory, seed, as_json=as_json)
 
 
-def _run(name: str, directory: Path, seed: int, page: "SwarmPage | None") -> "Report | Thermostats":
+def _run(
+    name: str, directory: Path, seed: int, page: "SwarmPage | None"
+) -> "WearablesReport | ThermostatsReport":
     if name == "thermostats":
         from gossipfl.lab.swarm.thermostats import run_thermostats
 

@@ -17,7 +17,7 @@ from gossipfl.common.systems import refuse_on_windows
 if TYPE_CHECKING:
     from rich.table import Table
 
-    from gossipfl.lab.swarm.microcontrollers import DeviceView, Report
+    from gossipfl.lab.swarm.microcontrollers import DeviceView, MicrocontrollersReport
 
 # Characters of the bar for an error that equals that of "the same as now".
 BAR = 36
@@ -128,7 +128,7 @@ def demo(
         click.echo(f"\n{_conclude(report)}")
 
 
-def _conclude(report: "Report") -> str:
+def _conclude(report: "MicrocontrollersReport") -> str:
     from statistics import fmean
 
     from gossipfl.cli.output.demo_reports import describe_change

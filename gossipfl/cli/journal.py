@@ -95,7 +95,7 @@ def _find_fleet_log(state: Path) -> Path:
 
 
 def _is_about_fleet(event: dict[str, Any]) -> bool:
-    from gossipfl.operator.viewer.history import FLEET_EVENTS
+    from gossipfl.operator.viewer.fleet_history import FLEET_EVENTS
 
     return event["event"] in FLEET_EVENTS
 

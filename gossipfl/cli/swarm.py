@@ -293,9 +293,9 @@ def _write(result: "Result", work: "Work", study: "Study | None", options: Swarm
     from gossipfl.lab.studies import plot, tables
     from gossipfl.lab.studies.origin import describe_origin
     from gossipfl.lab.swarm.comparison import as_json, beside
-    from gossipfl.lab.swarm.history import history_by_rounds, swarm_history
     from gossipfl.lab.swarm.metrics import metric_lines, server_lines
     from gossipfl.lab.swarm.report import as_html
+    from gossipfl.lab.swarm.swarm_history import history_by_rounds, swarm_history
 
     history = swarm_history(result, work.manifest)
     runs = beside(history, study)

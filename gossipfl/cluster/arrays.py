@@ -117,7 +117,7 @@ def reader_of(named: Mapping[str, object], specs: Sequence[ArraySpec]) -> Read:
 
 
 def _divide(named: Mapping[str, object], specs: Sequence[ArraySpec]) -> tuple[Vector, list[Array]]:
-    vector, _ = Layout(specs).split(list(named.values()))
+    vector, _ = ArrayLayout(specs).split(list(named.values()))
     pairs = zip(specs, named.values(), strict=True)
     return vector, [np.asarray(array, spec.dtype) for spec, array in pairs if not spec.shared]
 
@@ -142,7 +142,7 @@ def _describe(name: str, array: Array, kept: bool) -> ArraySpec:
     return evolve(spec, fill=float(np.float32(fill)), limit=float(np.float32(limit)))
 
 
-class Layout:
+class ArrayLayout:
     """Positions of the shared arrays in the vector. The other arrays are kept separately.
 
     local_specs: the arrays of which each node has its own values.

@@ -9,7 +9,7 @@ from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import Agreement, one_of
-from gossipfl.cluster.arrays import ArraySpec, Layout
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
 from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, PARAMETERS_MAX
@@ -92,9 +92,9 @@ class ForeignManifest(Agreement):
         return evolve(self, start=evolve(self.start, read=read))
 
     @cached_property
-    def layout(self) -> Layout:
+    def layout(self) -> ArrayLayout:
         """Positions of the arrays in the vector."""
-        return Layout(self.arrays, self.start)
+        return ArrayLayout(self.arrays, self.start)
 
     @property
     def parameters(self) -> int:

@@ -28,10 +28,9 @@ from gossipfl.runtime.state.maintenance import MaintenanceFile
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.source import Source
 from gossipfl.tasks.conflicts import refuse
-from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.deviations import NoiseFilter, with_event
 from gossipfl.tasks.live.predictions import Episode, NewestRow, Prediction, Stretch
-from gossipfl.tasks.live.predictor import KEPT, Effects, Predictor, Setup
+from gossipfl.tasks.live.predictor import KEPT, Backlog, Effects, Predictor, Setup
 from gossipfl.tasks.live.targets import Targets
 from gossipfl.tasks.registry import check_sensitivity
 

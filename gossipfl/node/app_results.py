@@ -12,7 +12,7 @@ import trio
 from gossipfl.adapters.learner import read_snapshot
 from gossipfl.adapters.running_statistics import averaged_statistics, names_for_app
 from gossipfl.adapters.ties import with_ties
-from gossipfl.cluster.arrays import Array, Layout
+from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import open_agreement
 from gossipfl.common.arrays import decode_vector
@@ -78,7 +78,7 @@ def trained_arrays(state: Path, *, best: bool = False) -> dict[str, Array]:
     return dict(zip(names_for_app(layout.names), arrays, strict=True))
 
 
-def check_variances(layout: Layout, arrays: list[Array]) -> None:
+def check_variances(layout: ArrayLayout, arrays: list[Array]) -> None:
     """Raises StateError if a merge has made a variance negative, so that outputs would be NaN."""
     for place, first in averaged_statistics(layout).items():
         name = layout.names[place]

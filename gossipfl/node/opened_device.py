@@ -20,9 +20,8 @@ from gossipfl.config import NodeConfig
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError, GossipFLError, StateError, Untrusted
 from gossipfl.fleet.join_wait import JoinWait
-from gossipfl.jobs.defined import DefinedJobs, OpenJob
+from gossipfl.jobs.defined import DefinedJobs, FurtherJobs, OpenJob
 from gossipfl.jobs.definitions import Definitions
-from gossipfl.jobs.further import FurtherJobs
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.opening import JobOpener, open_job, open_unread, open_without_model
 from gossipfl.learning.models.sizes import PARAMETERS_ADVISED

@@ -55,7 +55,7 @@ Rows = tuple[Dataset, Dataset | None]
 
 
 @frozen(kw_only=True)
-class Course:
+class TrainingLength:
     """How long to train.
 
     epochs: number of passes over all rows.  rounds: number of fits of `local_steps` steps. Only
@@ -108,7 +108,7 @@ class _Fitted:
 
 
 def train_baseline(
-    manifest: Manifest, data: Path | Arrays, course: Course, given: FileFormat = PLAIN
+    manifest: Manifest, data: Path | Arrays, course: TrainingLength, given: FileFormat = PLAIN
 ) -> Outcome:
     """Train like a node that has all of `data`. Prints progress to standard error.
 
@@ -193,7 +193,7 @@ def train_baseline(
 
 
 def train_examples(
-    manifest: Manifest, examples: Dataset, course: Course
+    manifest: Manifest, examples: Dataset, course: TrainingLength
 ) -> tuple[TrainedModel, Dataset | None]:
     """The model of `train_baseline` without its task's state, and the rows that validated it.
 
@@ -223,7 +223,7 @@ def _fit(
     manifest: Manifest,
     train: Dataset,
     held: Dataset | None,
-    course: Course,
+    course: TrainingLength,
     known: KnownFormat,
     shown: Dataset | None = None,
 ) -> _Fitted:
@@ -264,7 +264,9 @@ def _solve(first: TrainedModel, rows: Rows) -> _Fitted:
     return _Fitted(model, validation, manifest.training.learning_rate, judged=judged)
 
 
-def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course) -> _Fitted:
+def _descend(
+    manifest: Manifest, first: TrainedModel, rows: Rows, course: TrainingLength
+) -> _Fitted:
     """Trains one model or several in steps, and keeps the best epoch of each."""
     settings = manifest.training
     train = rows[0]
@@ -293,7 +295,11 @@ def _descend(manifest: Manifest, first: TrainedModel, rows: Rows, course: Course
 
 
 def _judge_linear(
-    manifest: Manifest, train: Dataset, held: Dataset | None, course: Course, shown: Dataset | None
+    manifest: Manifest,
+    train: Dataset,
+    held: Dataset | None,
+    course: TrainingLength,
+    shown: Dataset | None,
 ) -> Evaluation | None:
     """The result of the simplest rival for a table: a weighted sum of its columns."""
     if held is None or not manifest.layers:
@@ -316,7 +322,7 @@ def _judge_linear(
     return _as_logged(trainer.evaluate(baseline.parameters), model, shown)
 
 
-def _watch(baseline: Baseline, course: Course, name: str = "") -> Progress:
+def _watch(baseline: Baseline, course: TrainingLength, name: str = "") -> Progress:
     """Train to the end, with a progress bar if standard error is a terminal."""
     columns = (
         TextColumn("{task.description}"),

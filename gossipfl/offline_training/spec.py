@@ -20,7 +20,7 @@ if TYPE_CHECKING:  # `--help` loads this file
     from gossipfl.data.preprocessing.arrays import Arrays
     from gossipfl.data.schema_inference.choices import Choices
     from gossipfl.data.signals.choice import Wanted
-    from gossipfl.offline_training.run import Course
+    from gossipfl.offline_training.run import TrainingLength
     from gossipfl.tasks.manifests import Show
 
 
@@ -81,10 +81,10 @@ class TrainSpec(ModelSpec):
         manifest = continued_manifest("baseline", start, self, DEFAULT_CLUSTER, given)
         return manifest, self.format.after(start.known)
 
-    def plan(self, manifest: "Manifest") -> "Course":
+    def plan(self, manifest: "Manifest") -> "TrainingLength":
         """How the model of this manifest is trained. Raises ConfigError."""
         from gossipfl.answers.combined import can_combine
-        from gossipfl.offline_training.run import Course
+        from gossipfl.offline_training.run import TrainingLength
 
         if (self.models or 1) > 1 and not can_combine(manifest):
             refuse("models", "deep model")
@@ -96,7 +96,7 @@ class TrainSpec(ModelSpec):
         # One ridge regression would ignore the settings of steps.
         steps = self.chosen(options_of(TrainingFields).keys() - {"class_weights"})
         solves = steps == {"optimizer": "ridge"} or (is_head and not steps)
-        return Course(
+        return TrainingLength(
             is_solved=solves and not (self.epochs or self.rounds or self.start),
             epochs=self.epochs,
             rounds=self.rounds,

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.cluster.arrays import ArraySpec, Layout, describe
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec, describe
 from gossipfl.errors import ConfigError, TrainingFailed
 
 SHAPES = st.lists(st.integers(1, 4), max_size=3).map(tuple)
@@ -13,10 +13,10 @@ NAMES = st.sampled_from(["weight", "bias", "layer.running_mean", "layer.running_
 
 
 @st.composite
-def layouts(draw) -> Layout:
+def layouts(draw) -> ArrayLayout:
     kinds = st.sampled_from(["float16", "float32", "float64", "int64", "uint8", "bool"])
     count = draw(st.integers(1, 6))
-    return Layout(
+    return ArrayLayout(
         [
             ArraySpec(
                 name=f"{place}.{draw(NAMES)}",
@@ -70,7 +70,7 @@ def test_ranges_cover_the_vector_and_initial_values_respect_limits(layout, seed)
 
 def test_the_initial_vector_is_the_same_on_every_device():
     specs = [ArraySpec(name="w", shape=(2, 2), limit=0.5), ArraySpec(name="b", shape=(2,))]
-    start = Layout(specs).initial(3)
+    start = ArrayLayout(specs).initial(3)
     assert start.tobytes().hex() == "847d9f3ecc25d4be5a20a4bec6c086be0000000000000000"
 
 
@@ -88,7 +88,7 @@ def test_a_description_contains_constants_and_ranges_of_initial_values():
     assert weight.fill == pytest.approx(0, abs=0.01)
     assert (scale.fill, scale.limit, scale.dtype) == (1.0, 0.0, "float64")
     assert [spec.shared for spec in (weight, scale, variance, batches)] == [1, 1, 0, 0]
-    (ones, three) = Layout([weight, scale, variance, batches]).local()
+    (ones, three) = ArrayLayout([weight, scale, variance, batches]).local()
     assert ones.tolist() == [1.0] * 7
     assert three.shape == ()
     assert int(three) == 3
@@ -137,7 +137,7 @@ def test_limits_are_float32_numbers_from_0(limit):
     ],
 )
 def test_arrays_of_another_model_make_the_round_fail(arrays, said):
-    layout = Layout(
+    layout = ArrayLayout(
         [ArraySpec(name="w", shape=(2, 3)), ArraySpec(name="n", shape=(), dtype="int64")]
     )
     with pytest.raises(TrainingFailed, match=said):

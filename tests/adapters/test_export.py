@@ -10,7 +10,7 @@ import pytest
 import gossipfl
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.sklearn import EstimatorTask
-from gossipfl.cluster.arrays import ArraySpec, Layout
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.node.app_results import check_variances
 
@@ -144,7 +144,7 @@ def test_tied_weights_are_exported_alike(node_of):
 
 
 def test_a_negative_mean_of_variances_is_not_exported():
-    layout = Layout([ArraySpec(name=f"moving_{x}", shape=(1,)) for x in ("mean", "variance")])
+    layout = ArrayLayout([ArraySpec(name=f"moving_{x}", shape=(1,)) for x in ("mean", "variance")])
     check_variances(layout, [np.array([-1.0]), np.array([1.0])])
     with pytest.raises(StateError, match="'moving_variance' is negative"):
         check_variances(layout, [np.array([1.0]), np.array([-1.0])])

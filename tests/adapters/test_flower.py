@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.cluster.arrays import Layout, describe
+from gossipfl.cluster.arrays import ArrayLayout, describe
 from gossipfl.errors import ConfigError, TrainingFailed
 
 CONTEXT = NodeContext(7, {"partition-id": 3}, {"lr": 0.5})
 ARRAYS = {"w": np.ones((2, 3), "f4"), "b": np.zeros(2, "f8")}
-LAYOUT = Layout(describe(ARRAYS))
+LAYOUT = ArrayLayout(describe(ARRAYS))
 
 
 def arrays() -> list:
@@ -130,7 +130,7 @@ def test_apps_with_a_client_fn_are_trained_and_evaluated(flwr):
     app = ClientApp(client_fn=lambda context: Client().to_client())
     start = initial_arrays(app, CONTEXT)
     assert [array.dtype.name for array in start.values()] == ["float32", "float64"]
-    adapter = model(app, Layout(describe(start)))
+    adapter = model(app, ArrayLayout(describe(start)))
     trained = adapter.train(list(start.values()))
     assert (trained.samples, trained.loss) == (9, 0.25)
     np.testing.assert_array_equal(trained.arrays[0], ARRAYS["w"] + 1)

@@ -7,12 +7,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gossipfl.adapters.learner import ForeignLearner, Trained
-from gossipfl.cluster.arrays import ArraySpec, Layout
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
 from gossipfl.errors import ConfigError, StateError, TrainingFailed
 from gossipfl.learning.learner import Evaluation
 
 pytestmark = pytest.mark.smoke
-LAYOUT = Layout(
+LAYOUT = ArrayLayout(
     [ArraySpec(name="w", shape=(3,)), ArraySpec(name="batches", shape=(), dtype="int64")]
 )
 ZEROS = np.zeros(3, "f4")

@@ -14,7 +14,7 @@ from gossipfl.adapters.learner import ForeignLearner, Trained
 from gossipfl.adapters.metrics import METRICS_MAX, evaluation, named_metrics
 from gossipfl.adapters.sklearn import EstimatorModel, EstimatorTask
 from gossipfl.adapters.torch import ModuleModel, ModuleTask
-from gossipfl.cluster.arrays import ArraySpec, Layout
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.lab.swarm.record import NodePoint, weighted_metrics
 from gossipfl.learning.learner import NOT_JUDGED, Metric
@@ -29,7 +29,9 @@ class Empty:
 
 
 def test_an_app_without_rows_keeps_the_model():
-    learner = ForeignLearner(Layout([ArraySpec(name="w", shape=(3,))]), Empty(), corrected=True)
+    learner = ForeignLearner(
+        ArrayLayout([ArraySpec(name="w", shape=(3,))]), Empty(), corrected=True
+    )
     start = np.array([1, 2, 3], "f4")
     learner.try_out(start)
     assert learner.fit(start, np.zeros(3, "f4")).parameters.tolist() == [1, 2, 3]
@@ -76,7 +78,7 @@ class Client:
 
 @pytest.mark.parametrize("framework", ["numpy-client", "flower"])
 def test_metrics_of_training_and_evaluation_have_their_own_names_and_rows(framework, request):
-    context, layout = NodeContext(0, {}, {}), Layout([ArraySpec(name="0", shape=(3,))])
+    context, layout = NodeContext(0, {}, {}), ArrayLayout([ArraySpec(name="0", shape=(3,))])
     model = NumPyModel(Client, context)
     if framework == "flower":
         request.getfixturevalue("flwr")

@@ -11,7 +11,7 @@ from gossipfl.adapters.running_statistics import (
     name_statistics,
     names_for_app,
 )
-from gossipfl.cluster.arrays import Layout, describe
+from gossipfl.cluster.arrays import ArrayLayout, describe
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.learning.learner import Evaluation
 
@@ -64,7 +64,7 @@ def test_new_clusters_do_not_share_running_statistics():
         "6",
     ]
     assert names_for_app([spec.name for spec in specs]) == list(listed(arrays))
-    assert averaged_statistics(Layout(specs)) == {}
+    assert averaged_statistics(ArrayLayout(specs)) == {}
 
 
 @pytest.mark.parametrize(

@@ -12,11 +12,11 @@ from gossipfl.adapters.frameworks import make_learner
 from gossipfl.adapters.learner import ForeignLearner, Trained, read_snapshot
 from gossipfl.adapters.spec import AppSpec
 from gossipfl.adapters.torch import ModuleTask, module_arrays
-from gossipfl.cluster.arrays import ArraySpec, Layout
+from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
 from gossipfl.errors import StateError
 from gossipfl.tasks.spec import ClusterSpec
 
-PAIR = Layout([ArraySpec(name=name, shape=(2,)) for name in "ab"])
+PAIR = ArrayLayout([ArraySpec(name=name, shape=(2,)) for name in "ab"])
 
 
 def pair(train, samples: int = 5) -> ForeignLearner:

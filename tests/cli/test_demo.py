@@ -12,10 +12,10 @@ from attrs import evolve
 from gossipfl.cli import demo, demo_machines
 from gossipfl.cli.support import swarm_page
 from gossipfl.errors import ConfigError
-from gossipfl.lab.swarm.demo import Proof, Report
+from gossipfl.lab.swarm.demo import Proof, WearablesReport
 from gossipfl.protocol.security.noise import LINK_PROTOCOL
 
-REPORT = Report(
+REPORT = WearablesReport(
     sent_bytes=(70_000, 90_000),
     model_bytes=40_000,
     exported_bytes=40_000,

@@ -16,7 +16,7 @@ from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.exports.model_files import write_model_file
-from gossipfl.lab.swarm.microcontrollers import DeviceView, Report
+from gossipfl.lab.swarm.microcontrollers import DeviceView, MicrocontrollersReport
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.microcontrollers.library import PORTS
 
@@ -124,7 +124,9 @@ def test_the_demo_reports_what_devices_have_learnt(run, monkeypatch):
     def play(directory, kind, seed, show, own):
         device = DeviceView("ring", 100, 40, 4000, 8000, 0.25, 0.75 if seed else 0.2)
         show([device])
-        return Report(kind=kind, devices=(device,), alone=(0.6,), computer=0.8, model_bytes=900)
+        return MicrocontrollersReport(
+            kind=kind, devices=(device,), alone=(0.6,), computer=0.8, model_bytes=900
+        )
 
     monkeypatch.setattr("gossipfl.lab.swarm.microcontrollers.run_microcontrollers", play)
     status, shown, _ = run("device", "demo", "--seed", "1", "--device", "python")

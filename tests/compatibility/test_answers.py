@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from gossipfl.cli.output.plain import print_json
-from gossipfl.lab.swarm.demo import Proof, Report
+from gossipfl.lab.swarm.demo import Proof, WearablesReport
 from tests.compatibility.answers import COMMANDS, printed, unpack_for_commands
 from tests.compatibility.events import events
 
@@ -50,7 +50,7 @@ def test_the_demo_reports_every_figure_that_it_did(capsys):
         "sent_bytes": (100, 200),
     }
     proof = {"files": {"a": "b"}, "links": 2, "ciphers": ("c",), "doors": 1, "stranger_bytes": 0}
-    print_json(Report(**figures, proof=Proof(**proof)))
+    print_json(WearablesReport(**figures, proof=Proof(**proof)))
     report = json.loads(capsys.readouterr().out)
     assert list(missing({**figures, "proof": proof}, report)) == []
 

@@ -18,7 +18,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.training import Trainer, predict
-from gossipfl.microcontrollers.gateway.proxy import Proxy
+from gossipfl.microcontrollers.gateway.learner import Proxy
 from gossipfl.microcontrollers.gateway.suitability import plan_for
 from gossipfl.protocol.devices.messages import OTHER_CLASSES, OTHER_VALUES, Offer, Report
 from tests.firmware.device import Device, Make, device_for

@@ -12,8 +12,7 @@ from gossipfl.exports.model_files import decode_trained
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.kernels import engine
-from gossipfl.learning.quick.correction import UNBOUNDED, Correction
-from gossipfl.learning.quick.curves import Curve, Curves
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, Curves
 from gossipfl.learning.quick.layer import QuickLayer
 from gossipfl.learning.quick.lessons import Lessons
 

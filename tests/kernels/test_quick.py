@@ -11,7 +11,7 @@ from gossipfl.kernels.reference import quick as reference
 from gossipfl.kernels.reference import scores as reference_scores
 from gossipfl.learning.quick.candidates import Candidates
 from gossipfl.learning.quick.changes import Changes
-from gossipfl.learning.quick.curves import Curves
+from gossipfl.learning.quick.correction import Curves
 from gossipfl.learning.quick.grid import KNOTS, Grid
 
 

@@ -29,9 +29,8 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows, decode_
 from gossipfl.cluster.releases.envelope import encode_file
 from gossipfl.cluster.releases.groups import compose_groups
 from gossipfl.cluster.releases.publishing import Plan, compose, compose_course, compose_settings
-from gossipfl.cluster.releases.release import Release, sign_release
+from gossipfl.cluster.releases.release import SALT_BYTES, Release, sign_release
 from gossipfl.cluster.releases.settings import change_settings, encode_settings
-from gossipfl.cluster.releases.slices import SALT_BYTES
 from gossipfl.common.arrays import decode_vector
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
@@ -45,7 +44,7 @@ from gossipfl.learning.trainer.execution import predict
 from gossipfl.microcontrollers.gateway.learner import DeviceLearner
 from gossipfl.microcontrollers.gateway.service import DEVICE
 from gossipfl.node.agent import Agent
-from gossipfl.operator.viewer.history import History
+from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.coordinator.coordinator import Coordinator
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
@@ -65,8 +64,7 @@ from gossipfl.sources.folder import Folder
 from gossipfl.sources.registry import open_sources
 from gossipfl.sources.training_rows import TrainingRows
 from gossipfl.tasks.registry import task_of
-from gossipfl.transports.faults import Faults
-from gossipfl.transports.memory import MemoryNetwork
+from gossipfl.transports.memory import Faults, MemoryNetwork
 from tests.simulation.device import START_S, Device, NodeInput
 from tests.simulation.multicast import Multicast, MulticastDiscovery
 from tests.simulation.pausing import PausingTransport

@@ -31,7 +31,7 @@ from gossipfl.operator.custody import Custody
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.first_node import alone
 from gossipfl.operator.first_node.founding import open_alone
-from gossipfl.operator.viewer.history import History
+from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.security.authority import Authority

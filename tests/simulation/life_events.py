@@ -17,7 +17,7 @@ from attrs import evolve
 from gossipfl.cluster.draft import Draft
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
-from gossipfl.microcontrollers.gateway.following import make_agent
+from gossipfl.microcontrollers.gateway.hosted import make_agent
 from gossipfl.microcontrollers.gateway.learner import DeviceLearner
 from gossipfl.microcontrollers.gateway.suitability import plan_for as plan_for_chip
 from gossipfl.node.device import Device

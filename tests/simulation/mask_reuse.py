@@ -22,7 +22,7 @@ from gossipfl.common.arrays import IndexArray
 from gossipfl.protocol.groups.census import Census
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.runtime.environment import Environment
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.grouped import SECURE, more_sums

@@ -19,7 +19,7 @@ from gossipfl.transports.fault_scripts.events import (
 from gossipfl.transports.fault_scripts.links import Cut, Heal, Loss, OnLinks, Slow
 from gossipfl.transports.fault_scripts.paths import Paths
 from gossipfl.transports.fault_scripts.script import DOWN, TRANSITIONS, UP, FaultScript
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster
 from tests.simulation.device import Device
 

@@ -17,7 +17,7 @@ from gossipfl.jobs.job import Job
 from gossipfl.monitoring.page.guards import TOKEN_HEADER
 from gossipfl.node import listeners
 from gossipfl.node.device import Device
-from gossipfl.operator.viewer.history import History
+from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.devices.mqtt import publish
 from gossipfl.runtime import status_socket

@@ -9,7 +9,7 @@ import numpy as np
 import trio
 import trio.testing
 
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import SEED, Cluster
 from tests.simulation.readings import skewed
 

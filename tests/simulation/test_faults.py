@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
 from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until

@@ -16,7 +16,7 @@ from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.gossip.choice import weight_between
 from gossipfl.protocol.wire.groups import GroupBegin, GroupState, GroupSum
 from gossipfl.protocol.wire.messages import KnownMoments, Reply, Request
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from gossipfl.transports.secure import SecureLink
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import (

@@ -11,7 +11,7 @@ import numpy as np
 import trio
 
 from gossipfl.gossip.links import connector
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import skewed
 

@@ -12,7 +12,7 @@ import trio
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, settle
 from tests.simulation.readings import clouds, skewed
 

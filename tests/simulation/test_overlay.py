@@ -13,7 +13,7 @@ from gossipfl.protocol.membership.overlay import QUIET_S
 from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import Obituary, sign_obituary
 from gossipfl.protocol.wire.messages import Members, PingRequest, PingResult, decode, encode
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end, send_all

@@ -23,7 +23,7 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.membership.overlay import Overlay
 from gossipfl.protocol.wire.messages import Members, Ping, Pong
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.multicast import MulticastDiscovery

@@ -14,7 +14,7 @@ import trio.testing
 from gossipfl.data.dataset import Dataset
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.transports.fault_scripts.script import FaultScript, parse_script
-from gossipfl.transports.faults import Faults
+from gossipfl.transports.memory import Faults
 from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
 from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until

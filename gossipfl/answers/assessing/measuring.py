@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.answers.assessing.rows import (
+from gossipfl.answers.assessing.row_statistics import (
     GROUP_ROWS,
     IMPUTED_MAX,
     fit_imputer,

@@ -13,8 +13,8 @@ from rich.text import Text
 from gossipfl.cli.output.terminal import make_console
 
 if TYPE_CHECKING:
-    from gossipfl.lab.swarm.demo import ProvenRun, Report
-    from gossipfl.lab.swarm.thermostats import Report as Thermostats
+    from gossipfl.lab.swarm.demo import ProvenRun, WearablesReport
+    from gossipfl.lab.swarm.thermostats import ThermostatsReport
 
 # Columns of the terminal: for the name of a bar, for all its texts, and for the bar itself.
 NAME_WIDTH: Final = 10
@@ -32,7 +32,7 @@ class Bar:
     style: str
 
 
-def print_wearables(report: "Report") -> None:
+def print_wearables(report: "WearablesReport") -> None:
     console = make_console(highlight=False)
     _print_run(console, report)
     console.print("\nAccuracy on two people whose data no process has seen", style="bold")
@@ -53,7 +53,7 @@ def print_wearables(report: "Report") -> None:
     )
 
 
-def print_thermostats(report: "Thermostats") -> None:
+def print_thermostats(report: "ThermostatsReport") -> None:
     console = make_console(highlight=False)
     _print_run(console, report)
     heading = "Error of the setpoint one hour ahead, in two weeks that no home trained on"

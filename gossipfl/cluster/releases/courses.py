@@ -7,8 +7,7 @@ from attrs import frozen
 from gossipfl.cluster.privacy.course import Course, read_course
 from gossipfl.cluster.releases.bounds import Bounds
 from gossipfl.cluster.releases.content import Content
-from gossipfl.cluster.releases.release import Release
-from gossipfl.cluster.releases.slices import SALT_BYTES
+from gossipfl.cluster.releases.release import SALT_BYTES, Release
 from gossipfl.protocol.wire.releases import COURSE
 
 # A course has no slices, so its salt can mark the one that `cluster define` has begun.

@@ -16,9 +16,8 @@ from attrs import Factory, define, frozen
 from gossipfl.cluster.releases.content import Content
 from gossipfl.cluster.releases.fetch import Fetch
 from gossipfl.cluster.releases.release import Release
-from gossipfl.cluster.releases.report_table import ReportTable
 from gossipfl.cluster.releases.reports import Report, digest_of
-from gossipfl.cluster.releases.rollout import Rollout
+from gossipfl.cluster.releases.rollout import ReportTable, Rollout
 from gossipfl.errors import RemoteProtocolError, Untrusted
 from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.membership.records import Id

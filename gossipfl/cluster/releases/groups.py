@@ -5,8 +5,7 @@ from attrs import frozen
 from gossipfl.cluster.groups import Groups, read_groups
 from gossipfl.cluster.releases.bounds import Bounds
 from gossipfl.cluster.releases.content import Content
-from gossipfl.cluster.releases.release import Release
-from gossipfl.cluster.releases.slices import SALT_BYTES
+from gossipfl.cluster.releases.release import SALT_BYTES, Release
 from gossipfl.protocol.wire.releases import GROUPS
 
 

@@ -6,8 +6,7 @@ from typing import Any, Final
 import attrs
 
 from gossipfl.cluster.releases.content import encode_content, split_content
-from gossipfl.cluster.releases.release import Release, hash_part
-from gossipfl.cluster.releases.slices import plan_stages
+from gossipfl.cluster.releases.release import Release, hash_part, plan_stages
 from gossipfl.common.arrays import Vector
 from gossipfl.protocol.wire.releases import COURSE, SETTINGS
 

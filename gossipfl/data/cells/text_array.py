@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Mask
 
 Bytes = NDArray[np.uint8]
-Places = NDArray[np.intp]
+Offsets = NDArray[np.intp]
 
 # This number of bytes can be read from the start of any cell.
 PADDING: Final = 64
@@ -46,8 +46,8 @@ class TextArray:
     """
 
     data: Bytes
-    starts: Places
-    ends: Places
+    starts: Offsets
+    ends: Offsets
 
     @classmethod
     def of(cls, cells: Sequence[str]) -> TextArray:
@@ -59,7 +59,7 @@ class TextArray:
         return cls.between(data, ends)
 
     @classmethod
-    def between(cls, data: Bytes, separators: Places) -> TextArray:
+    def between(cls, data: Bytes, separators: Offsets) -> TextArray:
         """The cells that end at these places of the buffer."""
         starts = np.zeros_like(separators)
         np.add(separators[:-1], 1, out=starts[1:])
@@ -73,7 +73,7 @@ class TextArray:
         return TextArray(self.data, self.starts[index], self.ends[index])
 
     @property
-    def lengths(self) -> Places:
+    def lengths(self) -> Offsets:
         """In bytes."""
         return self.ends - self.starts
 
@@ -140,6 +140,6 @@ class TextArray:
         return [str(self.data[start:end].data, "utf-8", _ERRORS) for start, end in ranges]
 
 
-def _first_places(counts: Places, width: int) -> Mask:
+def _first_places(counts: Offsets, width: int) -> Mask:
     """bool[n, width], which is set in the first `count` places of each row."""
     return np.tri(width + 1, width, -1, np.bool_).take(counts, axis=0, mode="clip")

@@ -37,7 +37,7 @@ class Span:
 
 
 @attrs.frozen(kw_only=True)
-class Entry:
+class ChainEntry:
     """One entry.
 
     number: from 1 on.  before: hash of the entry before it.
@@ -80,7 +80,9 @@ class History:
         return hash_of(encode(self))
 
 
-def extend(last: Entry | None, history: History | None, trail: Trail, found: bytes) -> Entry:
+def extend(
+    last: ChainEntry | None, history: History | None, trail: Trail, found: bytes
+) -> ChainEntry:
     """The last entry with the new rounds, or a new entry. Its `model` is still that of `found`.
 
     found: hash of the stored model, or NO_HASH.
@@ -89,7 +91,7 @@ def extend(last: Entry | None, history: History | None, trail: Trail, found: byt
         span = attrs.evolve(last.span, last_s=trail.time_s, last_round=trail.rounds)
         return attrs.evolve(last, trace=trail.trace, span=span)
     before = last or history
-    return Entry(
+    return ChainEntry(
         number=1 if before is None else before.number + 1,
         before=NO_HASH if before is None else before.hash,
         run=trail.run,
@@ -107,21 +109,21 @@ def extend(last: Entry | None, history: History | None, trail: Trail, found: byt
     )
 
 
-def _first_round(before: Entry | History | None, trail: Trail, found: bytes) -> int:
+def _first_round(before: ChainEntry | History | None, trail: Trail, found: bytes) -> int:
     """The first of the rounds that a new entry covers, as far as this is known."""
     if before is None:
         last = 0 if found == NO_HASH else trail.rounds
     else:
-        last = (before.span if isinstance(before, Entry) else before.spans[-1]).last_round
+        last = (before.span if isinstance(before, ChainEntry) else before.spans[-1]).last_round
     return min(last + 1, trail.rounds)
 
 
-def _continues(last: Entry, trail: Trail, found: bytes) -> bool:
+def _continues(last: ChainEntry, trail: Trail, found: bytes) -> bool:
     is_same = last.run == trail.run and last.span.terms == trail.terms and last.model == found
     return is_same and 0 <= trail.time_s - last.span.first_s < ENTRY_S
 
 
-def fold(history: History | None, oldest: Sequence[Entry]) -> History:
+def fold(history: History | None, oldest: Sequence[ChainEntry]) -> History:
     """The history with these entries, which follow it."""
     spans = list(history.spans) if history is not None else []
     for entry in oldest:
@@ -136,12 +138,12 @@ def fold(history: History | None, oldest: Sequence[Entry]) -> History:
     )
 
 
-def encode(record: Entry | History) -> bytes:
+def encode(record: ChainEntry | History) -> bytes:
     """The bytes that are stored and hashed: all fields, in their order."""
     return bytes(msgpack.packb((_FORMAT, *attrs.astuple(record))))
 
 
-def decode[Record: (Entry, History)](kind: type[Record], data: bytes) -> Record:
+def decode[Record: (ChainEntry, History)](kind: type[Record], data: bytes) -> Record:
     """The reverse of `encode`. Raises ValueError."""
     try:
         fields = msgpack.unpackb(data, use_list=False)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from attrs import frozen
 
-from gossipfl.fleet.audit.chain import Entry, History, Span, decode, fold
+from gossipfl.fleet.audit.chain import ChainEntry, History, Span, decode, fold
 from gossipfl.fleet.audit.trail import NO_HASH
 
 
@@ -30,23 +30,23 @@ class Problem:
 
 
 @frozen(kw_only=True)
-class Report:
+class VerifiedChain:
     """The result of a verification.
 
     entries: those that can be read. spans: all known rounds, joined where the terms are equal.
     """
 
-    entries: tuple[Entry, ...]
+    entries: tuple[ChainEntry, ...]
     spans: tuple[Span, ...]
     history: History | None
     problems: tuple[Problem, ...]
 
-    def find(self, noted: str) -> Entry | None:
+    def find(self, noted: str) -> ChainEntry | None:
         """The entry whose hash begins with these hexadecimal digits."""
         return next((each for each in self.entries if each.hash.hex().startswith(noted)), None)
 
 
-def verify(stored: Stored) -> Report:
+def verify(stored: Stored) -> VerifiedChain:
     """Checks each entry against the one before it, and the last one against the model."""
     problems: list[Problem] = []
     history = None
@@ -58,7 +58,7 @@ def verify(stored: Stored) -> Report:
     entries = []
     for number, data in stored.entries:
         try:
-            entry = decode(Entry, data)
+            entry = decode(ChainEntry, data)
         except ValueError as error:
             problems.append(Problem(entry=number, text=f"entry {number} was changed: {error}"))
             continue
@@ -72,11 +72,13 @@ def verify(stored: Stored) -> Report:
         text = f"the stored model is not the one of the last entry, {entries[-1].number}"
         problems.append(Problem(entry=entries[-1].number, text=text))
     spans = fold(history, entries).spans if entries else history.spans if history else ()
-    return Report(entries=tuple(entries), spans=spans, history=history, problems=tuple(problems))
+    return VerifiedChain(
+        entries=tuple(entries), spans=spans, history=history, problems=tuple(problems)
+    )
 
 
-def _check_links(history: History | None, entries: Sequence[Entry]) -> Iterator[Problem]:
-    before: Entry | History | None = history
+def _check_links(history: History | None, entries: Sequence[ChainEntry]) -> Iterator[Problem]:
+    before: ChainEntry | History | None = history
     for entry in entries:
         number = 0 if before is None else before.number
         if entry.number != number + 1:
@@ -99,7 +101,7 @@ def _check_links(history: History | None, entries: Sequence[Entry]) -> Iterator[
 
 
 def _check_history(
-    stored: Stored, history: History | None, entries: Sequence[Entry]
+    stored: Stored, history: History | None, entries: Sequence[ChainEntry]
 ) -> Iterator[Problem]:
     known = next((each.history for each in reversed(entries) if each.history != NO_HASH), None)
     if stored.history is None:

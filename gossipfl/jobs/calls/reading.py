@@ -26,10 +26,9 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
-from gossipfl.jobs.calls.cells import as_block, read_cell, refuse_cell
 from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.nested import FOR_SEVERAL_ROWS
-from gossipfl.jobs.calls.plans import Plan, Plans, Spelling
+from gossipfl.jobs.calls.plans import Plan, Plans, Spelling, as_block, read_cell, refuse_cell
 from gossipfl.jobs.calls.requests import Question, read_readings, read_time
 from gossipfl.jobs.calls.times import find_time
 from gossipfl.jobs.calls.values import SCALARS, as_json

@@ -1,25 +1,29 @@
 """Stores the results of calls until a model is defined. The local model can answer meanwhile."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
+from math import inf, nextafter
 from typing import Any, Final
 
+import numpy as np
 import trio
 
+from gossipfl.common.arrays import Float64Array
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.preprocessing.named_rows import Row
-from gossipfl.data.results.matching import Cell, Result
+from gossipfl.data.results.matching import Cell, Result, find_owners, find_rows
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.answerer import Answerer
-from gossipfl.jobs.calls.by_time import read_stretches
-from gossipfl.jobs.calls.early_results import EarlyResults
+from gossipfl.jobs.calls.by_time import Stretch, read_stretches
 from gossipfl.jobs.calls.lessons import (
     Wait,
     all_readings,
+    check_ended,
     give_values,
     has_readings,
     name_values,
     read_cell,
+    refuse_unmatched,
 )
 from gossipfl.jobs.calls.limits import UNAVAILABLE, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.present import PresentAnswerer
@@ -30,15 +34,86 @@ from gossipfl.jobs.calls.requests import (
     Truth,
 )
 from gossipfl.jobs.calls.times import FoundTime
+from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
 from gossipfl.sources.lessons.calls.places import UNNAMED, lessons_path, remove_from_copies
 from gossipfl.sources.lessons.calls.spelling import write_spelling
-from gossipfl.sources.lessons.results.joining import Joined
-from gossipfl.sources.lessons.results.store import Overflow, ResultStore, open_lessons
+from gossipfl.sources.lessons.results.joining import Joined, find_overruled
+from gossipfl.sources.lessons.results.store import (
+    Overflow,
+    ResultStore,
+    open_lessons,
+    open_timed_only,
+)
 
 NO_MODEL: Final = "this device has no model yet: `gossipfl status` says why"
 # Seconds in which a definition comes from a neighbour, or from enough lessons.
 DEFINITION_S: Final = 10.0
+
+
+class _EarlyResults:
+    """Takes the results for times of one machine while its device has no model.
+
+    store: only `append` changes it.  labels: see `ResultStore.read_first_labels`.
+    """
+
+    def __init__(self, context: JobContext, targets: Sequence[str]) -> None:
+        """context: of the machine.  targets: with the cluster's names."""
+        self._context = context
+        assert context.own_data is not None
+        self._data = context.own_data
+        self.store = open_timed_only(self._data.results_path(context.machine, targets))
+        self.labels: list[Cell] = []
+        self._times: Sequence[Float64Array] = ()  # of the rows of each log, for the present call
+
+    def read_labels(self) -> None:
+        """It blocks, and raises StateError."""
+        self.labels = self.store.read_first_labels()
+
+    async def read_times(self, stretches: Collection[Stretch]) -> None:
+        """Read those of the rows that the results of a call can be for. Raises StateError."""
+        context = self._context
+        self._times = ()
+        if not stretches or context.config.has_only_calls:
+            return
+        since_s = min(since_s for since_s, _ in stretches)
+        until_s = max(until_s for _, until_s in stretches)
+        if (recorder := context.job.recorder) is not None:
+            await recorder.save_until(until_s)
+        read = self._data.read_times
+        self._times = await context.run_blocking(read, context.machine, since_s, until_s)
+
+    def match(self, truth: Truth, values: tuple[Cell, ...]) -> Result:
+        """Raises Refusal unless it has rows."""
+        now_s = self._context.environment.wall_clock()
+        check_ended(truth, max([now_s, *(times[-1] for times in self._times if len(times))]))
+        result = Result(truth.since_s, truth.until_s, values, now_s)
+        if not any(np.less(*find_rows(times, [result]))[0] for times in self._times):
+            raise refuse_unmatched(result, "")
+        return result
+
+    def join(self, results: Sequence[Result]) -> Joined:
+        """Count the rows of each result. Without a definition, they give no examples."""
+        latest = [*{result.key: result for result in reversed(results)}.values()][::-1]
+        joined = Joined()
+        for times in self._times if latest else ():
+            for result, first, end in zip(latest, *find_rows(times, latest), strict=True):
+                joined.rows[result.key] += int(end - first)
+            owners = find_owners(times, latest)
+            joined.overruled.update(find_overruled(times, latest, latest, owners))
+        return joined
+
+    def append(self, results: Sequence[Result]) -> Overflow | None:
+        """A later one counts, also if the clock went back. It blocks, and raises StateError."""
+        self.store.count()
+        given_s = self.store.tally.given_s
+        latest = []
+        for result in results:
+            given_s = max(result.given_s, nextafter(given_s, inf))
+            latest.append(result._replace(given_s=given_s))
+        overflow = self.store.append(latest)
+        self.read_labels()
+        return overflow
 
 
 class WithoutModel:
@@ -66,7 +141,7 @@ class WithoutModel:
         self.has_log = not context.config.has_only_calls
         self.targets = [dict(self.given.columns).get(name) or name for name in wanted[0]]
         self.lessons = open_lessons(lessons_path(context.config.state, context.machine, wanted[0]))
-        self._timed = EarlyResults(context, wanted[0])
+        self._timed = _EarlyResults(context, wanted[0])
         self._is_definer = self._definitions.definer == context.own_key
         self._expected_s = trio.current_time() + DEFINITION_S
         self._labels: list[Cell] | None = None  # see `ResultStore.read_first_labels`

@@ -45,8 +45,7 @@ from gossipfl.lab.simulation.run import ObjectRun, Run
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.simulation.threat import NO_THREAT, Threat, make_threat
 from gossipfl.lab.simulation.unused import unused_options
-from gossipfl.lab.simulation.views import Views
-from gossipfl.lab.simulation.world import Algorithm, Member, World
+from gossipfl.lab.simulation.world import Algorithm, Member, Views, World
 from gossipfl.learning.models.personalisation import Personalisation
 from gossipfl.protocol.gossip.allowance import Limits
 from gossipfl.protocol.gossip.selection import is_random
@@ -69,7 +68,7 @@ ROUNDS_A_TICK: Final = 30_000
 REHEARSING_MAX: Final = 256
 # A score that rises by a smaller share can have risen by chance.
 GAIN_MIN: Final = 0.1
-Report = Callable[[Point], None]
+OnPoint = Callable[[Point], None]
 Tick = Callable[[float], None]
 MakeAlgorithm = Callable[[], Algorithm]
 Finish = Callable[[Sequence[Candidate]], object]
@@ -231,7 +230,7 @@ class Result:
 def run(
     experiment: Experiment,
     rows: Rows,
-    report: Report = lambda point: None,
+    report: OnPoint = lambda point: None,
     finish: Finish = lambda candidates: None,
     tick: Tick = lambda time_s: None,
     watch: Watch | None = None,

@@ -12,9 +12,8 @@ from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.world import World
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.scheme import Mix, Scheme
 
 WATCHED_MAX: Final = 64
 

@@ -9,11 +9,10 @@ import cattrs
 
 from gossipfl import errors
 from gossipfl.errors import GossipFLError, first_error
-from gossipfl.lab.simulation.experiment import Result, converter, follow
+from gossipfl.lab.simulation.experiment import OnPoint, Result, converter, follow
 from gossipfl.lab.simulation.measurement import Point
 from gossipfl.lab.studies.study import Case
 
-OnPoint = Callable[[Point], None]
 OnTime = Callable[[float], None]
 
 

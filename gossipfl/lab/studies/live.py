@@ -20,9 +20,8 @@ from gossipfl.lab.simulation.experiment import Result, Watch, needs_arrays, run
 from gossipfl.lab.simulation.measurement import Candidate, Owner, Point
 from gossipfl.lab.simulation.own_fit import Answering
 from gossipfl.lab.studies.engine import Engine
-from gossipfl.lab.studies.finished import FinishedRuns
 from gossipfl.lab.studies.study import Case, Study
-from gossipfl.lab.studies.sweep import run_all
+from gossipfl.lab.studies.sweep import FinishedRuns, run_all
 from gossipfl.runtime.kernels import warm_kernels
 from gossipfl.tasks.registry import has_plain_outputs, task_of
 

@@ -12,7 +12,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.lab.studies.extras import load_extra
-from gossipfl.lab.studies.history import Histories, History, Quantity, Values
+from gossipfl.lab.studies.run_history import Histories, History, Quantity, Values
 from gossipfl.lab.studies.study import Case, Study
 
 WIDTH_IN = 11.0

@@ -8,8 +8,8 @@ from attrs import evolve, field, frozen
 
 from gossipfl.lab.simulation.experiment import Experiment, Result
 from gossipfl.lab.simulation.population import Rows
-from gossipfl.lab.studies.history import Histories, history_of
 from gossipfl.lab.studies.origin import describe_origin
+from gossipfl.lab.studies.run_history import Histories, history_of
 
 
 @frozen(eq=False)

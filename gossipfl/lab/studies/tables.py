@@ -8,7 +8,7 @@ from rich.console import Console
 from rich.table import Column, Table
 
 from gossipfl.lab.simulation.experiment import Result
-from gossipfl.lab.studies.history import History, history_of
+from gossipfl.lab.studies.run_history import History, history_of
 from gossipfl.lab.studies.study import Study, bytes_until
 from gossipfl.tasks.registry import task_of
 from gossipfl.tasks.task import Task

@@ -16,9 +16,9 @@ from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.churn import OnOff
 from gossipfl.lab.simulation.experiment import TOPOLOGY, Experiment, start
 from gossipfl.lab.simulation.population import Rows
-from gossipfl.lab.studies.history import History, history_of
 from gossipfl.lab.studies.live import run_shown
 from gossipfl.lab.studies.processes import local_engine
+from gossipfl.lab.studies.run_history import History, history_of
 from gossipfl.lab.studies.study import Case, Study
 from gossipfl.lab.swarm.absences import ChurnPlan
 from gossipfl.lab.swarm.own_classes import OwnClasses

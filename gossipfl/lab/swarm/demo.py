@@ -105,7 +105,7 @@ class ProvenRun:
 
 
 @frozen(kw_only=True)
-class Report(ProvenRun):
+class WearablesReport(ProvenRun):
     """The accuracy on people whose data no node has.
 
     mesh: of the shared model on each node.  own: of the model with which each node answers.
@@ -124,7 +124,7 @@ def make_manifest(seed: int) -> Manifest:
     return manifests.make_manifest("wearables", ModelSpec(seed=seed), like=WATCH / "wearer-1.npz")
 
 
-def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Report:
+def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> WearablesReport:
     """Run the demonstration in an empty directory. Progress goes to standard error."""
     prepare_window_classifier()  # once, for all nodes
     manifest = make_manifest(seed)
@@ -151,7 +151,7 @@ def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Repor
 
     # Only now, after all nodes have stopped, this process trains on their data.
     parts = [read(file, schema=schema) for file in files]
-    report = Report(
+    report = WearablesReport(
         mesh=tuple(accuracy(model.as_shared()) for model in models),
         own=tuple(map(accuracy, models)),
         lone=tuple(map(accuracy_alone, parts)),
@@ -166,7 +166,7 @@ def run_demo(directory: Path, seed: int, page: SwarmPage | None = None) -> Repor
     return report
 
 
-def conclude(report: Report) -> str:
+def conclude(report: WearablesReport) -> str:
     """The sentence above the page's chart."""
     shared = 1 - float(np.mean(report.mesh))
     alone = 1 - float(np.mean(report.lone))

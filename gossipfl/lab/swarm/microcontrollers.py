@@ -111,7 +111,7 @@ class DeviceView:
 
 
 @frozen(kw_only=True)
-class Report:
+class MicrocontrollersReport:
     """kind: what ran on the devices: C, MICROPYTHON or PYTHON.
     alone: the accuracy that each device would have without the others.
     computer: the accuracy of the computer's node.
@@ -163,7 +163,7 @@ def run_microcontrollers(
     show: Show,
     exchanges: int = EXCHANGES,
     own: tuple[Path, str] | None = None,
-) -> Report:
+) -> MicrocontrollersReport:
     """Run the demonstration in an empty directory, until each device has made its exchanges.
 
     own: a data file and its target, instead of the smartwatch readings.
@@ -176,7 +176,7 @@ def run_microcontrollers(
 
 def run_task(
     directory: Path, task: Task, kind: str, seed: int, show: Show, exchanges: int
-) -> Report:
+) -> MicrocontrollersReport:
     """Let devices learn any task; see `run_microcontrollers`."""
     warm_kernels(manifest=task.manifest)
     return trio.run(_run, directory, task, kind, seed, show, exchanges)
@@ -253,7 +253,7 @@ def _write_table(path: Path, persons: Sequence[int]) -> None:
 
 async def _run(
     directory: Path, task: Task, kind: str, seed: int, show: Show, exchanges: int
-) -> Report:
+) -> MicrocontrollersReport:
     manifest = task.manifest
     rows = task.rows
     test = task.test
@@ -293,7 +293,7 @@ async def _run(
     scores = [score, *map(alone, rows.values())]
     if facts.values:  # they are R squared
         scores = [math.sqrt((1 - each) * float(test.targets.var())) for each in scores]
-    return Report(
+    return MicrocontrollersReport(
         kind=kind,
         devices=tuple(views),
         alone=tuple(scores[1:]),

@@ -18,7 +18,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.homes import Home, make_homes, write_history
-from gossipfl.data.datasets.homes.history import CLIMATE, OUTDOOR, PEOPLE
+from gossipfl.data.datasets.homes.download import CLIMATE, OUTDOOR, PEOPLE
 from gossipfl.data.readers.homeassistant.exports import read_export
 from gossipfl.data.readers.homeassistant.signals import wanted_signals
 from gossipfl.data.readers.homeassistant.table import make_table, write_table
@@ -127,7 +127,7 @@ def _rms(errors: Float32Array) -> float:
 
 
 @frozen(kw_only=True)
-class Report(ProvenRun):
+class ThermostatsReport(ProvenRun):
     """Errors in degrees per home, for the setpoint one hour ahead, in weeks that no model was
     trained on.
 
@@ -177,7 +177,7 @@ def run_thermostats(
     homes: int = HOMES,
     rounds: int = ROUNDS_MAX,
     page: SwarmPage | None = None,
-) -> Report:
+) -> ThermostatsReport:
     """Run the demonstration in an empty directory. Progress goes to standard error."""
     tables = make_tables(directory / "homes", homes, WEEKS, LATER_WEEKS, seed)
     manifest = make_manifest(tables[0].history, seed)
@@ -198,7 +198,7 @@ def run_thermostats(
         manifest, join(own), run.rounds * len(own), seed, VALIDATION, look_rounds=LOOK_ROUNDS
     )
     shared = models[0].as_shared()
-    return Report(
+    return ThermostatsReport(
         stays=tuple(judge.error_of_staying(name) for name in names),
         lone=tuple(
             judge.error_alone(name, shared, rows) for name, rows in zip(names, own, strict=True)

@@ -10,8 +10,7 @@ from attrs import frozen
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.kernels.reference.curves import FLAT
 from gossipfl.learning.quick.candidates import HORIZONS, State
-from gossipfl.learning.quick.correction import UNBOUNDED, AnsweredRows, Correction
-from gossipfl.learning.quick.curves import Curves
+from gossipfl.learning.quick.correction import UNBOUNDED, AnsweredRows, Correction, Curves
 from gossipfl.learning.quick.evidence import SMALL, Evidence
 from gossipfl.learning.quick.lessons import Lessons
 from gossipfl.learning.quick.weighing import (

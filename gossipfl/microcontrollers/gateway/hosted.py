@@ -12,19 +12,15 @@ from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.jobs.defined import PASS_ON_S, RETRY_S
+from gossipfl.jobs.definitions import Definitions
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.microcontrollers.gateway.copies import is_copy, note_power_cut, stamp
-from gossipfl.microcontrollers.gateway.following import (
-    bound_address,
-    make_agent,
-    obstacle_of,
-    wait_for_other_model,
-)
-from gossipfl.microcontrollers.gateway.learner import DeviceLearner
-from gossipfl.microcontrollers.gateway.proxy import Proxy
+from gossipfl.microcontrollers.gateway.learner import DeviceLearner, Proxy
 from gossipfl.microcontrollers.gateway.register import ONE_SEAT, DeviceFolder
 from gossipfl.microcontrollers.gateway.service import (
+    DEVICE,
     DeviceService,
     LinkEnd,
     end_at,
@@ -33,12 +29,15 @@ from gossipfl.microcontrollers.gateway.service import (
 )
 from gossipfl.microcontrollers.gateway.suitability import plan_for, served_plan
 from gossipfl.microcontrollers.room import check_size
+from gossipfl.node.agent import Agent
 from gossipfl.node.device import Device
+from gossipfl.protocol.gossip.scheme import Scheme
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Event, Observer, Sink
 from gossipfl.runtime.service import running, wait_for_any
 from gossipfl.runtime.state.saved import Saved
 from gossipfl.runtime.state.store import Store
+from gossipfl.transports.address import format_address, parse_address
 
 POLL_S: Final = 2.0
 # Of the device's public key; they seed the order of batches.
@@ -52,6 +51,7 @@ AFTER_POWER_CUT: Final = (
     "the gateway has lost the last minutes, for example by a power cut. Firmware without run ids "
     "gets replies again after a few minutes"
 )
+NO_MODEL: Final = "the cluster has no model yet, or no member has sent it"
 
 
 class Hosted(ABC):
@@ -220,3 +220,38 @@ def _open_learner(
 
 def emit_named(name: str, sink: Sink, event: Event) -> None:
     sink({**event, "device": name})
+
+
+def make_agent(device: Device) -> Agent:
+    """Lets the nodes of a gateway follow the definitions of their cluster.
+
+    A node is opened again for each new first task. While no chip can train that task, the node runs
+    without a model, so that it gets the next definition.
+
+    It has a link for a chip also without one, because that tells others what it serves.
+    """
+    learner = device.job.learner
+    scheme: Scheme = device.manifest.make_scheme()
+    if isinstance(learner, DeviceLearner):
+        scheme = learner.plan.replayed()
+    return device.make_agent({DEVICE: scheme})
+
+
+def bound_address(agent: Agent) -> str:
+    """Where the next node should listen. Peers know this port, also if the system has chosen it."""
+    host, _ = parse_address(agent.context.config.listen)
+    return format_address(host, agent.peers.handshakes.port)
+
+
+def obstacle_of(device: Device) -> str:
+    """Why the node has no model for chips, or ""."""
+    return "" if device.job.has_model else device.definitions.obstacle or NO_MODEL
+
+
+async def wait_for_other_model(definitions: Definitions, present: bytes) -> None:
+    """Returns when the first task is no longer the one with this id."""
+    while definitions.manifest_id == present:
+        with trio.move_on_after(RETRY_S):
+            await definitions.changed.wait()
+        await definitions.store_again()
+    await trio.sleep(PASS_ON_S)

@@ -22,15 +22,15 @@ from gossipfl.errors import TrainingFailed
 from gossipfl.jobs.job import Job
 from gossipfl.jobs.undefined import NoLearner
 from gossipfl.learning.learner import Fit
-from gossipfl.microcontrollers.gateway.following import (
+from gossipfl.microcontrollers.gateway.hosted import (
+    Hosted,
     bound_address,
+    emit_named,
     make_agent,
     obstacle_of,
     wait_for_other_model,
 )
-from gossipfl.microcontrollers.gateway.hosted import Hosted, emit_named
-from gossipfl.microcontrollers.gateway.learner import ROUNDS_MAX, DeviceLearner
-from gossipfl.microcontrollers.gateway.proxy import Proxy
+from gossipfl.microcontrollers.gateway.learner import ROUNDS_MAX, DeviceLearner, Proxy
 from gossipfl.microcontrollers.gateway.register import DeviceFolder, Register
 from gossipfl.microcontrollers.gateway.service import DeviceService, LinkEnd
 from gossipfl.microcontrollers.gateway.suitability import plan_for, served_plan

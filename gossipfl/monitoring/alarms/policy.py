@@ -12,13 +12,13 @@ from gossipfl.common.suggestion import is_misspelt
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.message import SILENT
-from gossipfl.fleet.delivery.intervals import parse_interval
 from gossipfl.fleet.delivery.routes import (
     DEFAULT,
     Policy,
     Route,
     is_about_silence,
     parse_group_wait,
+    parse_interval,
     parse_repeat,
     parse_route,
     split_options,

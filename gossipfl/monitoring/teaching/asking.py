@@ -14,7 +14,7 @@ from gossipfl.common.files import read_present, write_private
 from gossipfl.common.systems import system
 from gossipfl.data.cells.words import find_name
 from gossipfl.errors import ConfigError, StateError, Untrusted
-from gossipfl.monitoring.teaching.book import Entry
+from gossipfl.monitoring.teaching.book import KeptLabel
 from gossipfl.monitoring.teaching.labeller import Labeller
 from gossipfl.monitoring.teaching.lists import Lists
 from gossipfl.monitoring.teaching.queries import label_queries
@@ -146,7 +146,7 @@ class _Stopped(Labeller):
                 raise ConfigError("only a running node takes TARGET=VALUE: start it, and try again")
         return None
 
-    def _effect(self, entry: Entry) -> str:
+    def _effect(self, entry: KeptLabel) -> str:
         effect = super()._effect(entry)
         if assigned_name(entry.label.word):  # settings that are not saved can rename a target
             return f"{effect}, as a word: only a running node takes TARGET=VALUE"

@@ -24,7 +24,7 @@ GROWTH_S = 600.0
 
 
 @frozen(kw_only=True)
-class Entry:
+class KeptLabel:
     """A label with what the device has made of it.
 
     is_event: it was given for "the latest event".  grows: its event still lasts.
@@ -66,18 +66,18 @@ class Book:
 
     edition: int = 0
     last_number: int = 0
-    entries: tuple[Entry, ...] = ()
+    entries: tuple[KeptLabel, ...] = ()
     taken_back: tuple[Label, ...] = ()
 
-    def of(self, machine: str) -> list[Entry]:
+    def of(self, machine: str) -> list[KeptLabel]:
         """The entries of one machine."""
         return [each for each in self.entries if each.label.machine == machine]
 
-    def get(self, number: int) -> Entry | None:
+    def get(self, number: int) -> KeptLabel | None:
         """The entry whose label has this number."""
         return next((each for each in self.entries if each.label.number == number), None)
 
-    def find(self, number: int, machine: str | None = None) -> Entry:
+    def find(self, number: int, machine: str | None = None) -> KeptLabel:
         """The same, but it raises ConfigError if there is none, or if it is of another machine."""
         entry = self.get(number)
         if entry is None or machine not in (None, entry.label.machine):
@@ -87,14 +87,14 @@ class Book:
             )
         return entry
 
-    def putting(self, entry: Entry) -> Self:
+    def putting(self, entry: KeptLabel) -> Self:
         """With this entry in the place of the one with its number. It checks nothing."""
         number = entry.label.number
         entries = [entry, *(each for each in self.entries if each.label.number != number)]
         entries.sort(key=lambda each: (each.label.since_s, each.label.number))
         return evolve(self, entries=tuple(entries), last_number=max(self.last_number, number))
 
-    def removing(self, entry: Entry) -> Self:
+    def removing(self, entry: KeptLabel) -> Self:
         """Without this entry."""
         was_accepted = not entry.is_fault and entry.columns is not None
         return evolve(
@@ -104,8 +104,8 @@ class Book:
         )
 
     def adding(
-        self, new: Entry, now_s: float, *, has_end: bool = False
-    ) -> tuple[Self, Entry, list[Entry]]:
+        self, new: KeptLabel, now_s: float, *, has_end: bool = False
+    ) -> tuple[Self, KeptLabel, list[KeptLabel]]:
         """The book with this entry, the entry as it is there, and those that it replaces.
 
         A row has one word. So a label joins overlapping ones with its word, and corrects one with
@@ -137,8 +137,8 @@ class Book:
         return book, entry, replaced
 
     def _adding(
-        self, new: Entry, now_s: float, *, has_end: bool = False
-    ) -> tuple[Self, Entry, list[Entry]]:
+        self, new: KeptLabel, now_s: float, *, has_end: bool = False
+    ) -> tuple[Self, KeptLabel, list[KeptLabel]]:
         label = new.label
         touched = [each for each in self.of(label.machine) if _overlap(each.label, label)]
         alike = [each for each in touched if key_of(each.label.word) == key_of(label.word)]
@@ -174,13 +174,13 @@ class Book:
             book = book.removing(each)
         return book.putting(new), new, touched
 
-    def moving(self, entry: Entry, machine: str) -> Self:
+    def moving(self, entry: KeptLabel, machine: str) -> Self:
         """With this entry, if it is still here, for another machine. Raises as `adding` does."""
         if self.get(entry.label.number) != entry:
             return self
         return self.removing(entry).adding(entry.changing(machine=machine), entry.label.given_s)[0]
 
-    def grown(self, entry: Entry, episodes: Iterable[Episode], now_s: float) -> Entry:
+    def grown(self, entry: KeptLabel, episodes: Iterable[Episode], now_s: float) -> KeptLabel:
         """An entry that grows, with the present end of its event. It stops at the next label."""
         label = entry.label
         ends = event_ends(label, episodes)
@@ -211,14 +211,14 @@ class Book:
                     until_s=0.0,
                     given_s=0.0,
                 )
-                book = book.putting(Entry(label=label, signature=signature, columns=()))
+                book = book.putting(KeptLabel(label=label, signature=signature, columns=()))
         return book
 
 
-def _around(normal: Entry, faults: Iterable[Entry]) -> list[Entry]:
+def _around(normal: KeptLabel, faults: Iterable[KeptLabel]) -> list[KeptLabel]:
     """The parts of an entry outside of these, which are in order. The first keeps its number."""
     label = normal.label
-    parts = list[Entry]()
+    parts = list[KeptLabel]()
     starts = [label.since_s]
     ends = list[float]()
     for fault in (each.label for each in faults):
@@ -228,11 +228,11 @@ def _around(normal: Entry, faults: Iterable[Entry]) -> list[Entry]:
         if until_s - since_s >= SAME_START_S:
             number = 0 if parts else label.number
             part = evolve(label, number=number, since_s=since_s, until_s=until_s)
-            parts.append(Entry(label=part, is_event=normal.is_event))
+            parts.append(KeptLabel(label=part, is_event=normal.is_event))
     return parts
 
 
-def _span(entry: Entry) -> tuple[float, float, bool]:
+def _span(entry: KeptLabel) -> tuple[float, float, bool]:
     return entry.label.since_s, entry.label.until_s, entry.grows
 
 

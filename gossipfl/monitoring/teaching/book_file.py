@@ -15,7 +15,7 @@ import msgpack
 from gossipfl.common.files import read_bytes, write_private
 from gossipfl.common.inventory import note_written
 from gossipfl.errors import StateError
-from gossipfl.monitoring.teaching.book import Book, Entry
+from gossipfl.monitoring.teaching.book import Book, KeptLabel
 from gossipfl.runtime.state.home import LABEL_FILES
 from gossipfl.runtime.state.written import is_written
 from gossipfl.tasks.teaching.labels import Label
@@ -62,7 +62,9 @@ def _decode(content: bytes) -> Book:
     if content[:_CHECKSUM_BYTES] != _checksum(body):
         raise ValueError("wrong checksum")
     plain: dict[str, Any] = msgpack.unpackb(body, use_list=False)
-    entries = tuple(Entry(**each | {"label": Label(**each["label"])}) for each in plain["entries"])
+    entries = tuple(
+        KeptLabel(**each | {"label": Label(**each["label"])}) for each in plain["entries"]
+    )
     taken_back = tuple(Label(**each) for each in plain["taken_back"])
     fields: dict[str, Any] = plain | {"entries": entries, "taken_back": taken_back}
     return Book(**fields)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
-from gossipfl.monitoring.teaching.book import Entry
+from gossipfl.monitoring.teaching.book import KeptLabel
 from gossipfl.monitoring.teaching.recognising import STALE_S, Recognising, Taught, lessons_of
 from gossipfl.tasks.live.predictions import Episode
 from gossipfl.tasks.teaching.labels import Fault, Recognised
@@ -20,7 +20,7 @@ class EventRecognising(Recognising):
     def _events(self) -> Departures:
         return [each for job in self._machine.predictions for each in job.departures()]
 
-    async def study(self, entry: Entry, entries: Sequence[Entry]) -> Entry:
+    async def study(self, entry: KeptLabel, entries: Sequence[KeptLabel]) -> KeptLabel:
         label = entry.label
         entry = evolve(entry, columns=())
         marked = [
@@ -33,7 +33,7 @@ class EventRecognising(Recognising):
         except TeachesNothing as error:
             return entry.changing(unused="" if entry.signature else str(error))
 
-    async def look(self, taught: Sequence[Taught], entries: Sequence[Entry]) -> None:
+    async def look(self, taught: Sequence[Taught], entries: Sequence[KeptLabel]) -> None:
         events = self._events() if taught else []
         latest = self._machine.latest
         newest_s = latest.row_s if latest else -math.inf

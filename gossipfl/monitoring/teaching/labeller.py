@@ -11,7 +11,7 @@ from gossipfl.common.listing import count_of
 from gossipfl.common.suggestion import suggest
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import moment, stretch
-from gossipfl.monitoring.teaching.book import LENGTH_MAX_S, NAMED_MAX_S, Book, Entry, event_ends
+from gossipfl.monitoring.teaching.book import LENGTH_MAX_S, NAMED_MAX_S, Book, KeptLabel, event_ends
 from gossipfl.monitoring.teaching.book_file import read_book, write_book
 from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer
@@ -149,7 +149,7 @@ class Labeller:
             was = old.label
             word = old.label.word if word is None else clean_word(word)
             book = self.book.removing(old)
-            replaced = list[Entry]()
+            replaced = list[KeptLabel]()
             entry = old.changing(word=word, given_s=self._wall_clock())
             if (since_s, until_s, to_machine) != (None, None, None):
                 machine = was.machine if to_machine is None else self._known(to_machine)
@@ -158,7 +158,9 @@ class Labeller:
                 new = await self._entry(was.number, machine, word, since_s, until_s)
                 book, entry, replaced = book.adding(new, self._wall_clock())
             elif not (entry.is_fault and old.is_fault):
-                entry = Entry(label=evolve(entry.label, unused=UNSTUDIED), is_event=old.is_event)
+                entry = KeptLabel(
+                    label=evolve(entry.label, unused=UNSTUDIED), is_event=old.is_event
+                )
             split = self._split(book, entry)
             await self._keep(book.putting(entry))
             label = entry.label
@@ -224,7 +226,7 @@ class Labeller:
     async def _studied(self, number: int) -> None:
         """Returns when the node has acted on the change of this label, or after a few seconds."""
 
-    def _effect(self, entry: Entry) -> str:
+    def _effect(self, entry: KeptLabel) -> str:
         """A sentence about what a label does."""
         return "The node learns it at its next start"
 
@@ -234,12 +236,12 @@ class Labeller:
             raise ConfigError(f"{machine[:NAME_MAX]!a} is not the name of a machine")
         return machine
 
-    def _find(self, machine: str | None, number: int) -> Entry:
+    def _find(self, machine: str | None, number: int) -> KeptLabel:
         return self.book.find(number, None if machine is None else self._known(machine))
 
     async def _entry(
         self, number: int, machine: str, word: str, since_s: float | None, until_s: float | None
-    ) -> Entry:
+    ) -> KeptLabel:
         """Raises ConfigError for times that make no stretch of the past."""
         _check_times(since_s, until_s)
         running = self.machines.get(machine)
@@ -274,7 +276,7 @@ class Labeller:
             given_s=now_s,
         )
         lasts = None in event_ends(label, events) or any(each.until_s is None for each in events)
-        return Entry(label=label, is_event=is_event, grows=is_open and lasts and word != NORMAL)
+        return KeptLabel(label=label, is_event=is_event, grows=is_open and lasts and word != NORMAL)
 
     def _latest_event(self, machine: str, word: str) -> tuple[float, float | None]:
         running = self.machines.get(machine)
@@ -300,7 +302,9 @@ class Labeller:
             )
         return max(found, key=lambda each: each[0])
 
-    async def _answer(self, entry: Entry, replaced: list[Entry], known: Iterable[str]) -> str:
+    async def _answer(
+        self, entry: KeptLabel, replaced: list[KeptLabel], known: Iterable[str]
+    ) -> str:
         number = entry.label.number
         word = entry.label.word
         await self._studied(number)
@@ -317,7 +321,7 @@ class Labeller:
             parts.append(f"This is a new word. If you meant “{near}”, correct label {number}")
         return ". ".join(parts)
 
-    def _split(self, book: Book, entry: Entry) -> str:
+    def _split(self, book: Book, entry: KeptLabel) -> str:
         """Sentences about the labels that a change has made or moved beside its own."""
         old = {each.label for each in self.book.entries}
         now_s = self._wall_clock()
@@ -329,7 +333,7 @@ class Labeller:
             if x not in old
         )
 
-    def _describe(self, entry: Entry) -> str:
+    def _describe(self, entry: KeptLabel) -> str:
         label = entry.label
         now_s = self._wall_clock()
         if not label.until_s:

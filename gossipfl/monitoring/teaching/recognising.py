@@ -12,7 +12,7 @@ from attrs import evolve
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.monitoring.machines.machine import Machine
-from gossipfl.monitoring.teaching.book import Entry
+from gossipfl.monitoring.teaching.book import KeptLabel
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.teaching.baseline import KNEE, Baseline, select
 from gossipfl.tasks.teaching.labels import Fault, Label, Recognised
@@ -69,7 +69,7 @@ class Recognising:
             )
         return as_labelled(found, self._labels)
 
-    async def study(self, entry: Entry, entries: Sequence[Entry]) -> Entry:
+    async def study(self, entry: KeptLabel, entries: Sequence[KeptLabel]) -> KeptLabel:
         """The entry with its signature, or with the reason why it has none.
 
         A signature stays if its rows have been deleted since.  entries: all of this machine.
@@ -109,7 +109,7 @@ class Recognising:
             return curves
         return curves.between(*((0, changed_s) if time_s < changed_s else (changed_s, math.inf)))
 
-    async def look(self, taught: Sequence[Taught], entries: Sequence[Entry]) -> None:
+    async def look(self, taught: Sequence[Taught], entries: Sequence[KeptLabel]) -> None:
         """Set the machine's fault and `recognised` from its newest rows."""
         machine = self._machine
         now_s = self._context.environment.wall_clock()
@@ -173,7 +173,7 @@ class Recognising:
             self._stored = stored
             self._context.journal.put(Kept(KEPT, stored, can_wait=True))
 
-    def _marks(self, entries: Sequence[Entry]) -> Marks:
+    def _marks(self, entries: Sequence[KeptLabel]) -> Marks:
         events = [(each.since_s, each.until_s or math.inf) for each in self._machine.episodes()]
         faults = [(each.label.since_s, each.label.until_s) for each in entries if each.is_fault]
         normal = [(each.label.since_s, each.label.until_s) for each in entries if not each.is_fault]

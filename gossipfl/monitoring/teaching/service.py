@@ -12,7 +12,7 @@ from gossipfl.errors import ConfigError, StateError
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.machines import Machines
-from gossipfl.monitoring.teaching.book import Book, Entry
+from gossipfl.monitoring.teaching.book import Book, KeptLabel
 from gossipfl.monitoring.teaching.labeller import Labeller
 from gossipfl.monitoring.teaching.lists import LESSONS_MAX, Lesson, choose_lessons
 from gossipfl.monitoring.teaching.queries import label_queries
@@ -110,10 +110,10 @@ class Teaching(Labeller):
     ) -> str | None:
         return await self._targets.assign(machine, text, since_s, until_s, self._wall_clock())
 
-    def _effect(self, entry: Entry) -> str:
+    def _effect(self, entry: KeptLabel) -> str:
         return ". ".join([self._effect_of_word(entry), *self._targets.describe(entry.label)])
 
-    def _effect_of_word(self, entry: Entry) -> str:
+    def _effect_of_word(self, entry: KeptLabel) -> str:
         unused = FULL if entry.label.number in self._left_out() else entry.label.unused
         if entry.columns is None:
             return "The node is reading its rows: `gossipfl label --list` shows whether it teaches"
@@ -260,7 +260,7 @@ class Teaching(Labeller):
             if (is_due or entry.grows) and self.book.get(entry.label.number) == entry:
                 await self._settle_one(entry, is_due=is_due)
 
-    async def _is_outdated(self, entry: Entry) -> bool:
+    async def _is_outdated(self, entry: KeptLabel) -> bool:
         """Whether later rows, other columns or a later model can change what a label does."""
         label = entry.label
         if (machine := self._machines.get(label.machine)) is None:
@@ -287,7 +287,7 @@ class Teaching(Labeller):
                 with suppress(StateError):  # the recorder reports such a card
                     await self._run_blocking(recorder.protect, stretches)
 
-    async def _settle_one(self, entry: Entry, *, is_due: bool) -> None:
+    async def _settle_one(self, entry: KeptLabel, *, is_due: bool) -> None:
         label = entry.label
         found = entry
         try:

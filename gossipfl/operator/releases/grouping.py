@@ -11,8 +11,7 @@ from attrs import evolve, frozen
 from gossipfl.cluster.groups import Group, Groups, Member, keys_of, read_groups
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.groups import compose_groups
-from gossipfl.cluster.releases.release import COURSE_MAX, Release
-from gossipfl.cluster.releases.slices import SALT_BYTES
+from gossipfl.cluster.releases.release import COURSE_MAX, SALT_BYTES, Release
 from gossipfl.common.files import read_bytes, read_present, write_private
 from gossipfl.common.listing import join, join_names
 from gossipfl.errors import ConfigError, StateError

@@ -18,14 +18,13 @@ from gossipfl.cluster.privacy.terms import STEPS, Privacy
 from gossipfl.cluster.releases.courses import WITH_DEFINITION, came_with_definition
 from gossipfl.cluster.releases.envelope import FILE_MAX
 from gossipfl.cluster.releases.publishing import Plan, compose, compose_course, compose_settings
-from gossipfl.cluster.releases.release import Release
+from gossipfl.cluster.releases.release import SALT_BYTES, Release
 from gossipfl.cluster.releases.settings import (
     REASONS,
     change_settings,
     encode_settings,
     read_values,
 )
-from gossipfl.cluster.releases.slices import SALT_BYTES
 from gossipfl.common.files import read_bytes, write_output, write_private
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import check_keys, read_toml

@@ -15,7 +15,7 @@ from gossipfl.jobs.job import Job
 from gossipfl.node.device import Device
 from gossipfl.operator.directory import VIEWER, Operator
 from gossipfl.operator.places import listed_states
-from gossipfl.operator.viewer.history import History
+from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.operator.viewer.viewer import Viewer
 from gossipfl.protocol.invitations.rules import unique_name

@@ -23,7 +23,7 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.definitions import Definitions
 from gossipfl.operator.viewer.alarms import FleetAlarms
 from gossipfl.operator.viewer.delivery import Delivery
-from gossipfl.operator.viewer.history import History
+from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.links import DIALS_MAX, Links
 from gossipfl.operator.viewer.offers import Standing
 from gossipfl.protocol.membership.records import Id, id_of

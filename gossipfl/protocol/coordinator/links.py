@@ -24,9 +24,8 @@ from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.anchored import AnchoredGossip, Initial
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme, weights
+from gossipfl.protocol.gossip.scheme import Mix, Scheme, weights
 
 # Updates are weighted by the number of samples that the client claims. A claim of more than HUGE
 # times the median is refused, because this client alone would then decide the model.

@@ -20,9 +20,8 @@ from gossipfl.kernels.engine import scatter, updates
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.scheme import Mix, Scheme
 
 # Weight of one round in the means of a `Swing`.
 SWING_SHARE: Final = 0.15

@@ -16,9 +16,8 @@ from gossipfl.kernels.engine import scatter
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica, shared_activity
-from gossipfl.protocol.gossip.scheme import Scheme, weights
+from gossipfl.protocol.gossip.scheme import Mix, Scheme, weights
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
 # Keep ratio of the resync codec.

@@ -29,9 +29,8 @@ from gossipfl.protocol.gossip.link import (
     Side,
     resync_digest,
 )
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.scheme import Mix, Scheme
 from gossipfl.protocol.wire.messages import MESSAGE_DIGEST_BYTES, Mismatch, Reply, Request, Resync
 
 # How a request compares with this end's count of exchanges.

@@ -24,9 +24,8 @@ from gossipfl.common.arrays import Vector
 from gossipfl.kernels.engine import scatter
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.scheme import Mix, Scheme
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
 CLAIM_ALL: Final = SAMPLES_MAX

@@ -17,10 +17,9 @@ from gossipfl.common.arrays import Vector
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.history import History
 from gossipfl.protocol.gossip.link import Applied
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.plain import PlainGossip
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme
+from gossipfl.protocol.gossip.scheme import Mix, Scheme
 
 Weights = NDArray[np.float64]
 # (own model f32[d], other models f32[n, d], their weights f64[n]) -> the new model. The own model

@@ -8,9 +8,8 @@ from gossipfl.common.arrays import Vector
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
-from gossipfl.protocol.gossip.scheme import Scheme, weights
+from gossipfl.protocol.gossip.scheme import Mix, Scheme, weights
 
 
 class PlainGossip(Scheme):

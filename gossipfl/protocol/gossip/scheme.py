@@ -4,12 +4,31 @@ from functools import lru_cache
 from typing import Protocol
 
 import numpy as np
+from attrs import define
 
 from gossipfl.common.arrays import Vector
 from gossipfl.protocol.compression.delta import Delta
 from gossipfl.protocol.gossip.link import Applied, Side
-from gossipfl.protocol.gossip.mix import Mix
 from gossipfl.protocol.gossip.replica import Replica
+
+
+@define
+class Mix:
+    """The terms with which one exchange is applied.
+
+    ours, theirs: the decoded deltas.
+    our_weight, their_weight: shares of the merge, as float32 numbers. Both ends use the same ones.
+    activity: gain for the control variates of both ends; 0 leaves them unchanged.
+    ours_first: whether our delta is added to the anchor first. The order makes both anchors equal
+        to the bit.
+    """
+
+    ours: Delta
+    theirs: Delta
+    our_weight: float
+    their_weight: float
+    activity: float
+    ours_first: bool
 
 
 @lru_cache(maxsize=4096)

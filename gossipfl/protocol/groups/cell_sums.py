@@ -19,7 +19,7 @@ UNIT: Final = 2.0**-20
 NUMBER_MAX: Final = 2**55
 
 
-class Layout(Protocol):
+class SumsLayout(Protocol):
     """What the numbers mean for one model."""
 
     @property
@@ -29,12 +29,12 @@ class Layout(Protocol):
         """The encoded summaries of these sums f64[size]."""
 
 
-def sums_bytes(layout: Layout | None) -> int:
+def sums_bytes(layout: SumsLayout | None) -> int:
     return 0 if layout is None else layout.size * _NUMBER.itemsize
 
 
 def pack_sums(
-    layout: Layout, sums: Float64Array | None, random_bytes: Callable[[int], bytes]
+    layout: SumsLayout, sums: Float64Array | None, random_bytes: Callable[[int], bytes]
 ) -> bytes:
     """sums: f64[size], or None for noise."""
     if sums is None:
@@ -51,7 +51,7 @@ def mask_sums(packed: bytes, masks: Masks, digest: bytes) -> bytes:
     return numbers.tobytes()
 
 
-def add_sums(layout: Layout, shares: Sequence[bytes]) -> bytes:
+def add_sums(layout: SumsLayout, shares: Sequence[bytes]) -> bytes:
     """The encoded summaries of a group. Empty if a seat has added noise."""
     added = np.sum([np.frombuffer(share, _NUMBER) for share in shares], axis=0).astype(np.float64)
     is_noise = np.abs(added).max() > SIZE_MAX * NUMBER_MAX

@@ -20,7 +20,7 @@ from gossipfl.errors import LocalProtocolError, RemoteProtocolError
 from gossipfl.learning.learner import Fit, Learner
 from gossipfl.learning.trainer.rate_control import RateControl
 from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
-from gossipfl.protocol.groups.cell_sums import Layout, mask_sums, pack_sums
+from gossipfl.protocol.groups.cell_sums import SumsLayout, mask_sums, pack_sums
 from gossipfl.protocol.groups.census import Census, Summary, Totals, moments_in, read_totals
 from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, pack_numbers
 from gossipfl.protocol.groups.promise import (
@@ -264,7 +264,7 @@ class Seat:
         self._share = GroupShare(digest[:TAG_BYTES], b"", nonce + masked)
         return self._share
 
-    def _stored_sums(self, layout: Layout, sums: Float64Array | None) -> bytes:
+    def _stored_sums(self, layout: SumsLayout, sums: Float64Array | None) -> bytes:
         """They stay the same for an edition, however often the host requests it."""
         if not self.census.sums:
             added = np.zeros(layout.size) if self.census.is_idle else sums

@@ -13,7 +13,7 @@ from nacl.utils import randombytes_deterministic
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
-from gossipfl.protocol.groups.cell_sums import Layout
+from gossipfl.protocol.groups.cell_sums import SumsLayout
 from gossipfl.protocol.groups.masks import LEVELS, bits_for, hashed, unpack_numbers
 from gossipfl.protocol.wire.groups import (
     CONTINUAL,
@@ -139,7 +139,7 @@ class Terms:
     inputs: int
     corrects: bool
     allows_idle: bool = False
-    layout: Layout | None = None
+    layout: SumsLayout | None = None
 
     @property
     def mark(self) -> bytes:

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 from attrs import Factory, define
 
-from gossipfl.protocol.membership.entry import Entry
+from gossipfl.protocol.membership.peer_addresses import PeerAddresses
 
 # Seconds after the first failed dial, and the factor for each further one.
 BACKOFF: Final = (1.0, 2.0)
@@ -43,7 +43,7 @@ class AddressBook:
     _is_linked: IsLinked
     _wants: Callable[[str], bool]
     _changed: Callable[[], None]
-    _entries: dict[str, Entry] = Factory(dict)
+    _entries: dict[str, PeerAddresses] = Factory(dict)
     _own: frozenset[str] = frozenset()
 
     def __len__(self) -> int:
@@ -95,7 +95,7 @@ class AddressBook:
             return
         own, others = ((), addresses) if reported else (addresses, ())
         instance = None if fixed else name
-        self._entries[name] = Entry(instance, own, others, fixed, now_s + wait_s)
+        self._entries[name] = PeerAddresses(instance, own, others, fixed, now_s + wait_s)
         self._changed()
 
     def forget(self, name: str) -> None:
@@ -156,7 +156,7 @@ class AddressBook:
         found = (x for entry in entries for x in entry.addresses if self._may_be_at(entry, x))
         return list(dict.fromkeys(found))
 
-    def _may_be_at(self, entry: Entry, address: str) -> bool:
+    def _may_be_at(self, entry: PeerAddresses, address: str) -> bool:
         """Whether the peer of this entry can be at the address.
 
         Two devices can have the same address. With Docker, for example, all have 172.17.0.1. So an
@@ -189,7 +189,7 @@ class AddressBook:
                 found = name
         return found
 
-    def _is_open(self, entry: Entry) -> bool:
+    def _is_open(self, entry: PeerAddresses) -> bool:
         """Whether the entry can be dialled: a wanted peer without a link and without a running
         dial.
         """

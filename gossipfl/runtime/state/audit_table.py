@@ -10,7 +10,7 @@ import attrs
 from gossipfl.fleet.audit.chain import (
     ENTRIES_MAX,
     FOLDED,
-    Entry,
+    ChainEntry,
     History,
     decode,
     encode,
@@ -60,13 +60,13 @@ def note_model_end(db: sqlite3.Connection) -> None:
         db.execute("INSERT OR REPLACE INTO audit VALUES(?,?)", (entry.number, encode(entry)))
 
 
-def _last_entry(db: sqlite3.Connection) -> tuple[int, Entry | None]:
+def _last_entry(db: sqlite3.Connection) -> tuple[int, ChainEntry | None]:
     """Its number, and its content unless that is damaged."""
     found = db.execute("SELECT number, body FROM audit ORDER BY number DESC LIMIT 1").fetchone()
     if found is None:
         return 0, None
     with contextlib.suppress(ValueError):
-        return found[0], decode(Entry, found[1])
+        return found[0], decode(ChainEntry, found[1])
     return found[0], None
 
 
@@ -82,14 +82,14 @@ def _history_bytes(db: sqlite3.Connection) -> bytes | None:
     return None if found is None else bytes(found[0])
 
 
-def _fold_oldest(db: sqlite3.Connection, entry: Entry) -> Entry:
+def _fold_oldest(db: sqlite3.Connection, entry: ChainEntry) -> ChainEntry:
     """A new entry, with the hash of the history if there were too many entries."""
     (count,) = db.execute("SELECT count(*) FROM audit").fetchone()
     if count < ENTRIES_MAX:
         return entry
     rows = db.execute("SELECT body FROM audit ORDER BY number LIMIT ?", (FOLDED,)).fetchall()
     try:
-        oldest = [decode(Entry, body) for (body,) in rows]
+        oldest = [decode(ChainEntry, body) for (body,) in rows]
     except ValueError:  # entries that were changed stay, so that they are found
         return entry
     history = fold(_history(db), oldest)

@@ -30,8 +30,8 @@ from gossipfl.tasks.anomaly_detection.detectors.detector import (
 )
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     ROWS_MIN,
-    Layout,
     NormalReadings,
+    ReadingsLayout,
     measure_readings,
 )
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile
@@ -140,7 +140,7 @@ def find_peaks(profile: NormalProfile, model: UsableModel, rows: DatedRows, coun
 
 
 def first_peaks(
-    profile: NormalProfile, model: UsableModel, rows: DatedRows, sound: Mask, layout: Layout
+    profile: NormalProfile, model: UsableModel, rows: DatedRows, sound: Mask, layout: ReadingsLayout
 ) -> Peaks:
     """The peaks of rows from which the profile was measured, by cross-validation.
 
@@ -157,7 +157,10 @@ def first_peaks(
 
 
 def with_relations(
-    readings: NormalReadings, sound: Float32Array, layout: Layout, more: Float32Array | None = None
+    readings: NormalReadings,
+    sound: Float32Array,
+    layout: ReadingsLayout,
+    more: Float32Array | None = None,
 ) -> NormalReadings:
     """With the relations in sound rows f32[n, w], or in these and `more`.
 

@@ -16,11 +16,11 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
 from gossipfl.data.transforms.constants import round_constant
 from gossipfl.tasks.anomaly_detection.detectors.detector import UNLIMITED
-from gossipfl.tasks.anomaly_detection.detectors.history import find_last_fault
+from gossipfl.tasks.anomaly_detection.detectors.earlier_fault import find_last_fault
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     ROWS_MIN,
-    Layout,
     NormalReadings,
+    ReadingsLayout,
     measure_readings,
 )
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import NormalProfile, measure
@@ -136,7 +136,7 @@ def sound_rows(
 
 
 def find_faults(
-    schema: Schema, lanes: Float32Array, layout: Layout, row_s: float
+    schema: Schema, lanes: Float32Array, layout: ReadingsLayout, row_s: float
 ) -> tuple[Mask, Mask, list[str]]:
     """The rows f32[n, w] outside of the `find_last_fault`, those with rare faults, and notes."""
     rare = layout.rare_readings(lanes)
@@ -173,7 +173,7 @@ def without_faults(readings: Dataset, schema: Schema) -> Dataset:
     return attrs.evolve(sound, notes=(*readings.notes, *notes))
 
 
-def _has_far_inputs(schema: Schema, rows: Examples, sound: Mask, layout: Layout) -> Mask:
+def _has_far_inputs(schema: Schema, rows: Examples, sound: Mask, layout: ReadingsLayout) -> Mask:
     """bool[n]: the windows with a glitch that is no target, as in the first rows of a file."""
     low = rows.targets[sound].min(axis=0)
     high = rows.targets[sound].max(axis=0)
@@ -201,7 +201,7 @@ def _lanes(schema: Schema, rows: Examples) -> Float32Array:
 
 def layout_of(
     schema: Schema, lanes: Float32Array, named: Mapping[str, str] | None = None
-) -> Layout:
+) -> ReadingsLayout:
     """What the readings of rows f32[n, w] in the order of time are.  named: see `named_roles`."""
     order = lane_places(schema).tolist()
     rules = zip(schema.rules, schema.places, strict=True)
@@ -210,7 +210,9 @@ def layout_of(
     sways = (*map(sway_of, scored_names(schema)),)
     weather = guessed_weather(schema, causes, named or {})
     scored = len(sways)
-    return Layout(changing(schema), scored, clocks, schema.rare, causes, ignored, sways, weather)
+    return ReadingsLayout(
+        changing(schema), scored, clocks, schema.rare, causes, ignored, sways, weather
+    )
 
 
 def _as_known(readings: NormalReadings, model: UsableModel) -> NormalReadings:

@@ -21,7 +21,7 @@ from gossipfl.data.resampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, missing_columns
 from gossipfl.errors import DataError
-from gossipfl.tasks.forecasting.history import make_series
+from gossipfl.tasks.forecasting.resampled import make_series
 from gossipfl.tasks.forecasting.series import Series
 
 # Newest rows that stay as they are. Shorter logs than twice this are not changed.

@@ -2,6 +2,7 @@
 
 import math
 from abc import ABC, abstractmethod
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, Final, Protocol
@@ -12,7 +13,7 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float32Array
+from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.sampling.readings import Readings
@@ -21,12 +22,46 @@ from gossipfl.data.table import Table
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.learning.verdicts import Gain
-from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.predictions import Episode, Faulty, NewestRow, Prediction, Stretch
 from gossipfl.tasks.sensitivity import Sensitivity
 
 # Name under which the store keeps what `Predictor.encode` returns.
 KEPT: Final = "predictions"
+# Rows that are predicted at a time, and whose times are remembered.
+ROWS_MAX: Final = 100_000
+BATCHES_MAX: Final = 1000
+
+
+class Backlog:
+    """The predictions for every new row, until the alarms have checked them.
+
+    Rows are recognised by their times, so that late ones count, and none counts twice.
+
+    is_open: whether alarms want predictions.
+    newest_s: Unix time of the newest row that has been taken, without those from the future.
+    batches: ascending Unix times f64[n], and codes f64[n, targets] as of `Targets.read`.
+    """
+
+    def __init__(self) -> None:
+        self.is_open = False
+        self.newest_s = -math.inf
+        self.batches: deque[tuple[Float64Array, Float64Array]] = deque(maxlen=BATCHES_MAX)
+        self._seen = np.zeros(0)
+
+    def choose(self, times: Float64Array, limit_s: float, *, only_newer: bool) -> NDArray[np.int64]:
+        """The places of the rows that are new. From now on they are not.
+
+        times: f64[n], ascending.  limit_s: later rows are from the future.
+        only_newer: the rows can reach further back than those of earlier calls.
+        """
+        is_new = ~np.isin(times, self._seen)
+        self._seen = np.append(self._seen, times[is_new])[-2 * ROWS_MAX :]
+        if only_newer or 2 * len(times) > ROWS_MAX:
+            is_new &= times > self.newest_s
+        present = times[times <= limit_s]
+        if is_new.any():
+            self.newest_s = max(self.newest_s, float((present if len(present) else times)[-1]))
+        return np.flatnonzero(is_new)
 
 
 class RecentRows(Protocol):

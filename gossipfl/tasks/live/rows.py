@@ -15,10 +15,9 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.preprocessing.features import readings_of
 from gossipfl.data.store.recent import EXAMPLES_MAX, Recent
 from gossipfl.errors import DataError, TooFewRows
-from gossipfl.tasks.live.backlog import ROWS_MAX
 from gossipfl.tasks.live.history import History
 from gossipfl.tasks.live.predictions import AHEAD_S, NewestRow, Prediction
-from gossipfl.tasks.live.predictor import KEPT, Predictor, Setup
+from gossipfl.tasks.live.predictor import KEPT, ROWS_MAX, Predictor, Setup
 from gossipfl.tasks.live.targets import Targets
 
 # Targets with a history. A model can predict hundreds of values.

@@ -18,10 +18,9 @@ from gossipfl.cluster.releases.distribution import (
     Effect,
     Refused,
 )
-from gossipfl.cluster.releases.release import KIND, open_release, sign_release
+from gossipfl.cluster.releases.release import KIND, open_release, place_of, sign_release, slice_of
 from gossipfl.cluster.releases.reports import Finding
 from gossipfl.cluster.releases.rollout import Rollout
-from gossipfl.cluster.releases.slices import place_of, slice_of
 from gossipfl.errors import RemoteProtocolError, Untrusted
 from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.security.authority import Authority

@@ -13,11 +13,12 @@ from gossipfl.cluster.releases.release import (
     CONTENT_MAX,
     KIND,
     PARTS_MAX,
+    PLACES,
     STAGES_MAX,
     Release,
+    Stage,
     open_release,
 )
-from gossipfl.cluster.releases.slices import PLACES, Stage
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.wire.messages import decode, encode

@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.cluster.releases.report_table import ReportTable
+from gossipfl.cluster.releases.release import place_of, slice_of
 from gossipfl.cluster.releases.reports import Finding, Report
-from gossipfl.cluster.releases.slices import place_of, slice_of
+from gossipfl.cluster.releases.rollout import ReportTable
 from gossipfl.errors import Untrusted
 from tests.cluster.releases.members import Cluster
 

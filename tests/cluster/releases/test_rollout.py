@@ -6,10 +6,9 @@ import pytest
 
 from gossipfl.cluster.releases.bounds import ModelBounds
 from gossipfl.cluster.releases.comparison import Comparison, compare
-from gossipfl.cluster.releases.release import open_release
+from gossipfl.cluster.releases.release import open_release, place_of, slice_of
 from gossipfl.cluster.releases.reports import Finding
 from gossipfl.cluster.releases.rollout import Rollout
-from gossipfl.cluster.releases.slices import place_of, slice_of
 from gossipfl.errors import Untrusted
 from gossipfl.learning.learner import Evaluation
 from tests.cluster.releases.members import MANIFEST_ID, PARAMETERS, Cluster, Reporter

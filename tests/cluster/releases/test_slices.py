@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.cluster.releases.slices import JUDGES_MAX, PLACES, place_of, plan_stages, slice_of
+from gossipfl.cluster.releases.release import JUDGES_MAX, PLACES, place_of, plan_stages, slice_of
 from gossipfl.errors import ConfigError
 
 members = st.sets(st.binary(min_size=8, max_size=8), min_size=1, max_size=300)

@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gossipfl.data.cells import time_columns
+from gossipfl.data.cells import times as times_module
 from gossipfl.data.cells.numbers import NumberParser
 from gossipfl.data.cells.plain_numbers import plain_numbers
 from gossipfl.data.cells.text_array import TextArray
-from gossipfl.data.cells.time_columns import read_moments
+from gossipfl.data.cells.times import read_moments
 
 NUMERALS = st.text("0123456789", max_size=20)
 CELLS = st.one_of(
@@ -67,7 +67,7 @@ def test_times_of_one_form_need_the_patterns_only_for_a_few_cells(form, monkeypa
     cells[::97] = ["", "soon", "1.1.2024", "Mär 3, 2025", *["12:00"] * 7]
     expected = np.concatenate([read_moments([cell]) for cell in cells])
     parsed = []
-    read_parts = time_columns.read_parts
-    monkeypatch.setattr(time_columns, "read_parts", lambda x: parsed.append(x) or read_parts(x))
+    read_parts = times_module.read_parts
+    monkeypatch.setattr(times_module, "read_parts", lambda x: parsed.append(x) or read_parts(x))
     assert read_moments(cells).tobytes() == expected.tobytes()
     assert len(parsed) < (250 if "%S.%Y" in form else 60)  # half of those are no dates

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.datasets.homes import make_homes, write_history
-from gossipfl.data.datasets.homes.history import CLIMATE, OUTDOOR, PEOPLE
+from gossipfl.data.datasets.homes.download import CLIMATE, OUTDOOR, PEOPLE
 from gossipfl.data.readers.homeassistant.exports import read_export
 from gossipfl.data.readers.homeassistant.signals import wanted_signals
 from gossipfl.data.readers.homeassistant.table import make_table

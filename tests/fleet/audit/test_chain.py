@@ -6,7 +6,7 @@ import pytest
 from gossipfl.fleet.audit.chain import (
     ENTRY_S,
     SPANS_MAX,
-    Entry,
+    ChainEntry,
     decode,
     encode,
     extend,
@@ -128,7 +128,7 @@ def test_a_noted_hash_is_found_by_its_first_digits():
 )
 def test_damaged_bytes_are_refused(data):
     with pytest.raises(ValueError, match="it "):
-        decode(Entry, data)
+        decode(ChainEntry, data)
 
 
 def test_an_entry_covers_all_rounds_since_the_one_before():

@@ -35,8 +35,7 @@ from gossipfl.kernels.entry_points import cells as compiled_cells
 from gossipfl.kernels.reference import answers as reference
 from gossipfl.kernels.reference import cells as reference_cells
 from gossipfl.learning.quick.clocks import PHASE_KNOTS
-from gossipfl.learning.quick.correction import UNBOUNDED, Correction
-from gossipfl.learning.quick.curves import Curve, Curves
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, Curves
 from gossipfl.runtime import kernels
 
 NOW_S = 1.8e9

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from gossipfl.common.options import read_options
+from gossipfl.lab.gains.comparison import find_revealing, find_summands
 from gossipfl.lab.gains.fleet import read_fleet
-from gossipfl.lab.gains.inputs import find_revealing, find_summands
 from gossipfl.offline_training.spec import TrainSpec
 from tests.lab.gains.device_files import write_folder
 from tests.lab.gains.test_compare_command import compare

@@ -12,8 +12,7 @@ from gossipfl.lab.simulation.engine import Engine
 from gossipfl.lab.simulation.experiment import Experiment
 from gossipfl.lab.simulation.network import Conditions, Network
 from gossipfl.lab.simulation.population import Population, Rows, split_rows
-from gossipfl.lab.simulation.views import Views
-from gossipfl.lab.simulation.world import World
+from gossipfl.lab.simulation.world import Views, World
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.topologies.named import parse_topology

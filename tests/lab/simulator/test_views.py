@@ -5,7 +5,7 @@ import pytest
 
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.engine import Engine
-from gossipfl.lab.simulation.views import Views
+from gossipfl.lab.simulation.world import Views
 from gossipfl.topologies.edge_list import EdgeList
 from gossipfl.topologies.named import parse_topology
 

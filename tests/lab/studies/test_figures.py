@@ -12,7 +12,7 @@ from gossipfl.cli.simulate import command
 from gossipfl.lab.simulation.algorithms import PLAIN, TUNED
 from gossipfl.lab.simulation.unused import UNUSED
 from gossipfl.lab.studies import plot
-from gossipfl.lab.studies.history import History, Quantity
+from gossipfl.lab.studies.run_history import History, Quantity
 from tests.lab.simulator.task import clouds
 
 ROWS = clouds(200)

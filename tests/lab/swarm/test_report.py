@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 
 from gossipfl.lab.plots.charts import Curve, Mark, chart, ticks
 from gossipfl.lab.studies import plot
-from gossipfl.lab.studies.history import History, Quantity
+from gossipfl.lab.studies.run_history import History, Quantity
 from gossipfl.lab.studies.tables import learning_curve
-from gossipfl.lab.swarm.history import history_by_rounds, swarm_history
 from gossipfl.lab.swarm.record import FaultRecord, NodePoint, Point, Result
 from gossipfl.lab.swarm.report import as_html
+from gossipfl.lab.swarm.swarm_history import history_by_rounds, swarm_history
 
 APP = object()  # an agreement that is no manifest of a built-in model
 NASTY = '<script>alert("&")</script>'

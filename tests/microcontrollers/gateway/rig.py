@@ -14,8 +14,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import Dataset
 from gossipfl.learning.trainer.execution import predict
-from gossipfl.microcontrollers.gateway.learner import DeviceLearner
-from gossipfl.microcontrollers.gateway.proxy import Proxy
+from gossipfl.microcontrollers.gateway.learner import DeviceLearner, Proxy
 from gossipfl.microcontrollers.gateway.service import (
     DeviceService,
     end_at,

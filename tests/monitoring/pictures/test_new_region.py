@@ -7,7 +7,7 @@ import pytest
 import trio
 
 from gossipfl.data.streaming.curves import Curves
-from gossipfl.monitoring.teaching.book import Entry
+from gossipfl.monitoring.teaching.book import KeptLabel
 from gossipfl.monitoring.teaching.recognising import Recognising
 from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.observer import Observer
@@ -50,7 +50,7 @@ async def test_a_new_region_that_resembles_a_word_is_the_new_normal(opened, word
         note_fault=lambda fault: setattr(machine, "fault", fault),
     )
     since_s, until_s = TIMES[TAUGHT][[0, -1]].tolist()
-    entry = Entry(
+    entry = KeptLabel(
         label=Label(
             number=1,
             machine="gate",

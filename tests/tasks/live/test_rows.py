@@ -11,8 +11,8 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.tasks.live.backlog import Backlog
 from gossipfl.tasks.live.predictions import Prediction
+from gossipfl.tasks.live.predictor import Backlog
 from tests.tasks.live.predictors import open_predictor
 
 NOW_S = 1_800_000_000.0

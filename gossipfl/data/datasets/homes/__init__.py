@@ -7,7 +7,7 @@ source beside them. Numbers without a source are guesses. None was adjusted to t
 model.
 """
 
-from gossipfl.data.datasets.homes.history import write_history
+from gossipfl.data.datasets.homes.download import write_history
 from gossipfl.data.datasets.homes.home import Home, make_homes
 
 __all__ = ["Home", "make_homes", "write_history"]

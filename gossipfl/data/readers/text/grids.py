@@ -11,11 +11,11 @@ from attrs import frozen
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.cells.plain_numbers import plain_numbers
-from gossipfl.data.cells.text_array import Places, TextArray
+from gossipfl.data.cells.text_array import Offsets, TextArray
 
 
 class Grid(Protocol):
-    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+    def texts(self, place: int, rows: slice | Offsets = slice(None)) -> list[str]:
         """Cells of one column."""
 
     def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
@@ -31,7 +31,7 @@ class TextGrid:
 
     cells: TextArray
 
-    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+    def texts(self, place: int, rows: slice | Offsets = slice(None)) -> list[str]:
         return self.cells[place, rows].tolist()
 
     def numbers(self, places: Sequence[int], decimal: Decimal) -> tuple[Float64Array, Mask]:
@@ -47,7 +47,7 @@ class ListGrid:
 
     rows: Sequence[Sequence[str]]
 
-    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+    def texts(self, place: int, rows: slice | Offsets = slice(None)) -> list[str]:
         chosen = self.rows[rows] if isinstance(rows, slice) else [self.rows[row] for row in rows]
         return [cells[place] if place < len(cells) else "" for cells in chosen]
 

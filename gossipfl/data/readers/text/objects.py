@@ -12,7 +12,7 @@ from attrs import Factory, define, frozen
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import FLOAT32_MAX, Decimal
 from gossipfl.data.cells.plain_numbers import plain_numbers
-from gossipfl.data.cells.text_array import Places, TextArray
+from gossipfl.data.cells.text_array import Offsets, TextArray
 from gossipfl.data.cells.words import clean_text
 from gossipfl.data.readers.text.blocks import BLOCK_CHARS, in_blocks, rows_per_block
 from gossipfl.data.readers.text.layout import Cells
@@ -108,7 +108,7 @@ class ObjectGrid:
     values: list[Any]
     lines: Sequence[str]
 
-    def texts(self, place: int, rows: slice | Places = slice(None)) -> list[str]:
+    def texts(self, place: int, rows: slice | Offsets = slice(None)) -> list[str]:
         column = self._column(place)
         kinds = set(map(type, column))
         if isinstance(rows, slice) and kinds <= {str, NoneType}:

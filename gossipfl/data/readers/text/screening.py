@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-from gossipfl.data.cells.text_array import PADDING, Places, TextArray, are_digits, byte_set
+from gossipfl.data.cells.text_array import PADDING, Offsets, TextArray, are_digits, byte_set
 from gossipfl.data.cells.words import clean_text
 from gossipfl.data.readers.text.layout import Cells, Layout
 from gossipfl.data.readers.text.remarks import has_text, is_remark
@@ -61,7 +61,7 @@ class Screen:
         fits[longer] = rows.cells[rows.ends[longer] - 1].lengths == 0
         return fits
 
-    def _find_names(self, cells: TextArray) -> Places:
+    def _find_names(self, cells: TextArray) -> Offsets:
         """The indices of the cells that have the name of a column."""
         places = np.flatnonzero(self._initials.take(cells.byte(0)))
         names = self._encoded_names

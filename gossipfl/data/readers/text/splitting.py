@@ -9,7 +9,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import IndexArray, Mask
-from gossipfl.data.cells.text_array import LINE_END, Bytes, Places, TextArray, byte_set, encoded
+from gossipfl.data.cells.text_array import LINE_END, Bytes, Offsets, TextArray, byte_set, encoded
 from gossipfl.data.readers.text.layout import Cells, Layout, split_blanks, split_plainly
 
 # Largest number of lines in a quoted cell.
@@ -28,7 +28,7 @@ class Rows:
     """
 
     cells: TextArray
-    ends: Places
+    ends: Offsets
     lines: IndexArray
 
     @classmethod
@@ -40,7 +40,7 @@ class Rows:
         return len(self.ends)
 
     @property
-    def widths(self) -> Places:
+    def widths(self) -> Offsets:
         widths = self.ends.copy()
         widths[1:] -= self.ends[:-1]
         return widths
@@ -49,7 +49,7 @@ class Rows:
         cells = self.cells.tolist()
         return [cells[start:end] for start, end in pairwise([0, *self.ends.tolist()])]
 
-    def lists(self, places: Places) -> list[Cells]:
+    def lists(self, places: Offsets) -> list[Cells]:
         """The cells of some rows."""
         widths = self.widths[places]
         ends = np.cumsum(widths)

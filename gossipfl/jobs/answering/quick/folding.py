@@ -15,8 +15,7 @@ from gossipfl.data.transforms.steps import UNLIMITED
 from gossipfl.data.transforms.targets import deviations_of
 from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.quick.clocks import as_bumps
-from gossipfl.learning.quick.correction import UNBOUNDED, Correction
-from gossipfl.learning.quick.curves import Curve, Curves
+from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, Curves
 from gossipfl.learning.quick.grid import KNOTS
 
 # While lessons arrive, the hidden units are a multiple of this,

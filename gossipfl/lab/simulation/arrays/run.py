@@ -23,6 +23,7 @@ from gossipfl.lab.simulation.arrays.constants import (
     make_scratch,
     make_settings,
 )
+from gossipfl.lab.simulation.arrays.joined_rows import stack_priors, stack_rows
 from gossipfl.lab.simulation.arrays.links import (
     Mail,
     Switches,
@@ -31,7 +32,6 @@ from gossipfl.lab.simulation.arrays.links import (
     make_links,
     make_switches,
 )
-from gossipfl.lab.simulation.arrays.rows import stack_priors, stack_rows
 from gossipfl.lab.simulation.chance import seeds_of_streams, stream, words_of, ziggurat
 from gossipfl.lab.simulation.churn import Churn
 from gossipfl.lab.simulation.measurement import Candidate, Vectors

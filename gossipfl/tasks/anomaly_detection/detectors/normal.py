@@ -59,7 +59,7 @@ IGNORED_MARGIN: Final = 0.5
 
 
 @attrs.frozen(eq=False)
-class Layout:
+class ReadingsLayout:
     """What the w readings of a row are.
 
     changing: bool[c], for the columns that are forecast: whether they hold changes.
@@ -103,7 +103,7 @@ class NormalReadings:
     drift or are ignored, and in switches.
     schedule: None without a clock.
     relations: None if the rows cover too few days to calibrate them.
-    causes, ignored: see `Layout`.  settings: the causes that seldom change.
+    causes, ignored: see `ReadingsLayout`.  settings: the causes that seldom change.
     """
 
     frozen: Frozen
@@ -288,7 +288,10 @@ class NormalReadings:
 
 
 def measure_readings(
-    readings: Float32Array, layout: Layout, spacing: float = 1.0, changes: Sequence[IndexArray] = ()
+    readings: Float32Array,
+    layout: ReadingsLayout,
+    spacing: float = 1.0,
+    changes: Sequence[IndexArray] = (),
 ) -> NormalReadings:
     """What is normal for rows f32[n, w] in the order of time, at least ROWS_MIN.
 
@@ -315,7 +318,7 @@ def measure_readings(
     return _without_blame(found, whole[:, : layout.scored]) if layout.causes else found
 
 
-def _seen_range(readings: Float32Array, drifts: Mask, layout: Layout) -> Float64Array:
+def _seen_range(readings: Float32Array, drifts: Mask, layout: ReadingsLayout) -> Float64Array:
     """`NormalReadings.seen` of rows f32[n, k].
 
     An ignored column is still an input of the model, and a counter leaves every range.

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S, WEEK_S
-from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
+from gossipfl.tasks.anomaly_detection.detectors.earlier_fault import ONSET_S
 from gossipfl.tasks.anomaly_detection.online.drift import Drifted
 from gossipfl.tasks.anomaly_detection.online.events import LABELLED_SHARE, SHOWN_S, Event, Events
 from gossipfl.tasks.anomaly_detection.readings import Measured, lasts

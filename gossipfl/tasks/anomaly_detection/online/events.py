@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 from attrs import define, evolve, field, frozen
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.tasks.anomaly_detection.detectors.history import (
+from gossipfl.tasks.anomaly_detection.detectors.earlier_fault import (
     PAUSE_MAX_S,
     RECURRING_S,
     RECURRING_SHARE,

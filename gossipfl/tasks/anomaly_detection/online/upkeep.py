@@ -25,10 +25,10 @@ from gossipfl.tasks.anomaly_detection.calibration import (
 )
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.detector import FORECASTS
-from gossipfl.tasks.anomaly_detection.detectors.history import ONSET_S
+from gossipfl.tasks.anomaly_detection.detectors.earlier_fault import ONSET_S
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
     ROWS_MIN,
-    Layout,
+    ReadingsLayout,
     fields_of,
     measure_readings,
     of_fields,
@@ -367,7 +367,12 @@ class Upkeep:
         self.is_stale = False
 
     def _renew_guidance(
-        self, rows: DatedRows, sound: Mask, layout: Layout, faulty: Faulty, age_s: float = 0.0
+        self,
+        rows: DatedRows,
+        sound: Mask,
+        layout: ReadingsLayout,
+        faulty: Faulty,
+        age_s: float = 0.0,
     ) -> None:
         lanes = rows.lanes[sound]
         self.guidance.renew(lanes, layout, _days_of(rows, sound), age_s)
@@ -420,7 +425,7 @@ class Upkeep:
         return is_whole
 
     def _sound(
-        self, rows: DatedRows, layout: Layout, faulty: Faulty, *, is_unjudged: bool
+        self, rows: DatedRows, layout: ReadingsLayout, faulty: Faulty, *, is_unjudged: bool
     ) -> tuple[Mask, Mask, list[IndexArray]]:
         """bool[n]: the rows to learn from, and those for the relations. And the places among the
         former of each new way of working.

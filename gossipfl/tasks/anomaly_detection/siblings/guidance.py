@@ -20,8 +20,8 @@ from gossipfl.tasks.anomaly_detection.detectors.detector import (
     vector,
 )
 from gossipfl.tasks.anomaly_detection.detectors.normal import (
-    Layout,
     NormalReadings,
+    ReadingsLayout,
     fields_of,
     of_fields,
 )
@@ -151,7 +151,7 @@ class Guidance:
         if age_s < GUIDED_S and len(siblings) >= min(len(self.siblings), BACK_MIN):
             self.siblings = sorted(siblings)
 
-    def share(self, lanes: Float32Array, layout: Layout, days: float, now_s: float) -> None:
+    def share(self, lanes: Float32Array, layout: ReadingsLayout, days: float, now_s: float) -> None:
         """Measure `own` if it is due.  lanes: f32[n, w], the normal rows of this number of days."""
         if abs(now_s - self._shared_s) >= SHARED_S:
             self.own = measure_statistics(*self._related(lanes, layout), days).encode()
@@ -162,7 +162,9 @@ class Guidance:
         if age_s >= GUIDED_S:
             self._loads = self.relations = None
 
-    def renew(self, lanes: Float32Array, layout: Layout, days: float, age_s: float = 0.0) -> None:
+    def renew(
+        self, lanes: Float32Array, layout: ReadingsLayout, days: float, age_s: float = 0.0
+    ) -> None:
         """Compare the siblings with the machine's normal rows, see `share`.
 
         age_s: that of a machine whose learning phase is over.
@@ -186,7 +188,7 @@ class Guidance:
             peaks = [test.columns[is_habit].max(axis=0) for test in self.relations.tests(lanes)]
             self.relations = self.relations.scaled(np.maximum(1, np.array(peaks) / ACCEPTED_SCORE))
 
-    def _related(self, lanes: Float32Array, layout: Layout) -> tuple[Float32Array, Mask]:
+    def _related(self, lanes: Float32Array, layout: ReadingsLayout) -> tuple[Float32Array, Mask]:
         """The readings that can have relations, and which of them are causes."""
         newest = lanes[-(READINGS_MAX // self._columns) :]
         readings = layout.without_cameras(layout.without_ignored(newest))

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from gossipfl.tasks.anomaly_detection.detectors.averages import SHORT
-from gossipfl.tasks.anomaly_detection.detectors.normal import Layout, measure_readings
+from gossipfl.tasks.anomaly_detection.detectors.normal import ReadingsLayout, measure_readings
 
 ROWS = np.arange(200)
 LEARNT = 4000
@@ -22,7 +22,7 @@ def cycles(shortest, longest):
 
 def measured(readings):
     count = readings.shape[1]
-    return measure_readings(readings[:LEARNT], Layout(np.zeros(count, bool), count))
+    return measure_readings(readings[:LEARNT], ReadingsLayout(np.zeros(count, bool), count))
 
 
 def alarms(*columns):
@@ -117,7 +117,9 @@ def test_a_loss_of_a_tenth_is_found_in_a_year_of_daily_solar_yields():
     energy[500:530] *= 0.9
     readings = np.column_stack([sun, warmth, energy]).astype("f4")
     found = (
-        measure_readings(readings[:365], Layout(np.zeros(3, bool), 3)).scores(readings).is_anomaly
+        measure_readings(readings[:365], ReadingsLayout(np.zeros(3, bool), 3))
+        .scores(readings)
+        .is_anomaly
     )
     assert found[500:530].mean() > 0.5
     assert found[np.r_[:500, 540:730]].mean() < 0.01

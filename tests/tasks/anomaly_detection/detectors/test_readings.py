@@ -7,7 +7,7 @@ import pytest
 
 from gossipfl.exports.model_files import decode_trained
 from gossipfl.tasks.anomaly_detection.detectors import scorer
-from gossipfl.tasks.anomaly_detection.detectors.normal import Layout, measure_readings
+from gossipfl.tasks.anomaly_detection.detectors.normal import ReadingsLayout, measure_readings
 from gossipfl.tasks.anomaly_detection.detectors.normal_profile import decode_profile
 from gossipfl.tasks.anomaly_detection.fitting import sound_rows
 from gossipfl.tasks.anomaly_detection.scoring import score_stream
@@ -152,7 +152,7 @@ def rate(rows, seed):
 
 def test_an_exact_zero_is_a_dropout_but_a_low_reading_is_not():
     readings = rate(2000, 1)["rate"].astype("f4")[:, None]
-    limits = measure_readings(readings, Layout(np.array([False]), 1)).limits
+    limits = measure_readings(readings, ReadingsLayout(np.array([False]), 1)).limits
     zero, low = limits.single(np.array([[0], [0.1]], "f4")).score
     assert low < 1 <= zero
 
@@ -357,7 +357,7 @@ def test_a_load_with_a_fixed_time_is_unusual_at_another_one():
         angle = hour * np.pi / 12
         return np.column_stack([power, np.sin(angle), np.cos(angle)]).astype("f4")
 
-    normal = measure_readings(days(14, 6), Layout(np.array([False]), 1))
+    normal = measure_readings(days(14, 6), ReadingsLayout(np.array([False]), 1))
     assert not normal.scores(days(1, 6.75)).is_anomaly.any()
     is_anomaly = normal.scores(days(1, 6, 15)).is_anomaly
     assert is_anomaly[180:186].all()

@@ -4,7 +4,7 @@ from attrs import define
 
 
 @define
-class Entry:
+class PeerAddresses:
     """The addresses of one peer, and when to dial it next.
 
     instance: the peer's instance id; None until the first handshake.

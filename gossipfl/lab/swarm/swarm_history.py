@@ -8,7 +8,7 @@ import numpy as np
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.lab.studies.history import History, Quantity, scores_of, spread_of
+from gossipfl.lab.studies.run_history import History, Quantity, scores_of, spread_of
 from gossipfl.lab.swarm.metrics import MEAN, curves_of, server_curves
 from gossipfl.lab.swarm.record import Result
 from gossipfl.tasks.registry import task_of

@@ -8,7 +8,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray, Mask
 from gossipfl.tasks.anomaly_detection.detectors.frozen import Repeats
-from gossipfl.tasks.anomaly_detection.detectors.normal import Layout, measure_readings
+from gossipfl.tasks.anomaly_detection.detectors.normal import ReadingsLayout, measure_readings
 from gossipfl.tasks.anomaly_detection.detectors.scores import SPAN
 
 # The older half of the rows is the reference, if it has at least this number.
@@ -45,7 +45,9 @@ class LastFault:
     end: int | None = None
 
 
-def find_last_fault(readings: Float32Array, layout: Layout, row_s: float = 0) -> LastFault | None:
+def find_last_fault(
+    readings: Float32Array, layout: ReadingsLayout, row_s: float = 0
+) -> LastFault | None:
     """The fault that lasts at the end of rows f32[n, w] in the order of time, if there is one.
 
     Rows with a new position of a switch are another way of working, and no fault.
@@ -87,7 +89,7 @@ def find_last_fault(readings: Float32Array, layout: Layout, row_s: float = 0) ->
     return LastFault(step * max(start, half), column, end)
 
 
-def _has_new_switch(older: Float32Array, later: Float32Array, layout: Layout) -> Mask:
+def _has_new_switch(older: Float32Array, later: Float32Array, layout: ReadingsLayout) -> Mask:
     """Which of the later rows have a switch in a position beyond those of the older rows."""
     first_switch = len(layout.changing)
     known = older[:, first_switch:]
