@@ -39,6 +39,7 @@ from gossipfl.transports.mdns_records import (
     SERVICE,
     host_name,
     instance_of,
+    pointer_to,
     probe_of,
     query_of,
     service_name,
@@ -168,6 +169,8 @@ class MdnsPort(RecordUpdateListener):
 
     def ask(self, known: Mapping[str, int]) -> None:
         """Query all nodes but the known ones; see `query_of`."""
+        # The library reports a goodbye only for a record in its cache, and these will not be sent.
+        self._call_soon(self._zeroconf.cache.async_add_records, [*map(pointer_to, known)])
         if self._service is not None:  # otherwise the library would answer its own query
             known = {**known, self._instance: POINTER_TTL_S}
         self._zeroconf.send(query_of(known))

@@ -75,6 +75,10 @@ def probe_of(instance: str) -> DNSOutgoing:
     return message
 
 
+def pointer_to(instance: str, ttl_s: int = POINTER_TTL_S) -> DNSPointer:
+    return DNSPointer(SERVICE, const._TYPE_PTR, const._CLASS_IN, ttl_s, service_name(instance))
+
+
 def query_of(known: Mapping[str, int]) -> DNSOutgoing:
     """A query for all nodes. The known ones, each with the remaining seconds of its record, do
     not answer.
@@ -82,9 +86,7 @@ def query_of(known: Mapping[str, int]) -> DNSOutgoing:
     message = DNSOutgoing(const._FLAGS_QR_QUERY)
     message.add_question(DNSQuestion(SERVICE, const._TYPE_PTR, const._CLASS_IN))
     for instance, ttl_s in known.items():
-        name = service_name(instance)
-        pointer = DNSPointer(SERVICE, const._TYPE_PTR, const._CLASS_IN, ttl_s, name)
-        message.add_answer_at_time(pointer, 0)
+        message.add_answer_at_time(pointer_to(instance, ttl_s), 0)
     return message
 
 

@@ -14,8 +14,8 @@ from gossipfl.errors import ConfigError
 from gossipfl.transports.discovery import Announcement, DiscoveryUnavailable, Sighting
 from gossipfl.transports.interfaces import Interface
 from gossipfl.transports.mdns import MdnsDiscovery
-from gossipfl.transports.mdns_port import PORT, multicast_fault
-from gossipfl.transports.mdns_records import SERVICE, query_of
+from gossipfl.transports.mdns_port import PORT, MdnsPort, multicast_fault
+from gossipfl.transports.mdns_records import SERVICE, pointer_to, query_of
 from tests.chance import system_bytes
 
 LOOPBACK = ["127.0.0.1"]
@@ -293,3 +293,20 @@ async def test_a_node_does_not_answer_its_own_queries(tag: str, nursery) -> None
     await nursery.start(Watch(7001, tag).run, discovery)
     await until(lambda: paid.count(True) == 3)
     assert paid == [False, True] * 3
+
+
+async def test_a_new_port_hears_the_goodbye_of_a_node_that_need_not_answer(tag, program) -> None:
+    """A port is opened anew when an address changes."""
+    loopback = Interface(name="lo", index=socket.if_nametoindex("lo"), addresses=("127.0.0.1",))
+    known = secrets.token_hex(8)
+    port = MdnsPort(loopback, 4, Announcement(port=7001, cluster_tag=tag))
+    try:
+        port.ask({known: 4000})
+        port.announce()
+        await until(lambda: port.hears_itself)
+        program.sendto(response(pointer_to(known, 0)), (GROUP, PORT))
+        with trio.fail_after(60):
+            while (await port.sightings.receive()).instance != known:
+                pass
+    finally:
+        await port.close()
