@@ -14,8 +14,8 @@ from gossipfl.errors import Unreachable
 from gossipfl.runtime.budget.daily_limit import DailyLimit
 from gossipfl.runtime.observer import Observer
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
-from gossipfl.transports.memory import MemoryNetwork
 from gossipfl.transports.tcp import TcpTransport
+from tests.transports.memory import MemoryNetwork
 from tests.transports.test_mdns_search import searching
 
 LIMIT = 100_000

@@ -64,10 +64,10 @@ from gossipfl.sources.folder import Folder
 from gossipfl.sources.registry import open_sources
 from gossipfl.sources.training_rows import TrainingRows
 from gossipfl.tasks.registry import task_of
-from gossipfl.transports.memory import Faults, MemoryNetwork
 from tests.simulation.device import START_S, Device, NodeInput
 from tests.simulation.multicast import Multicast, MulticastDiscovery
 from tests.simulation.pausing import PausingTransport
+from tests.transports.memory import Faults, MemoryNetwork
 
 Vector = NDArray[np.float32]
 SEED: Final = int(os.environ.get("GOSSIPFL_TEST_SEED", "0"))

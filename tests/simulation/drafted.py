@@ -40,8 +40,8 @@ from gossipfl.runtime.observer import Event, Observer
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import take_admission
 from gossipfl.sources.live.recorder import Recorder, make_recorders
-from gossipfl.transports.memory import MemoryNetwork
 from tests.simulation.cluster import MANIFEST, SEED
+from tests.transports.memory import MemoryNetwork
 
 # The system's clock stands at noon in UTC. Certificates and the rows of many tests follow from it.
 NOW_S = 1_767_355_200

@@ -22,11 +22,11 @@ from gossipfl.common.arrays import IndexArray
 from gossipfl.protocol.groups.census import Census
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.runtime.environment import Environment
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster, SteadyCluster
 from tests.simulation.device import Device
 from tests.simulation.grouped import SECURE, more_sums
 from tests.simulation.readings import clouds, skewed
+from tests.transports.memory import Faults
 
 FATES: Final = ("kill", "power cut", "restore")
 SIZE: Final = 3

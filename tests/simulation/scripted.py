@@ -19,9 +19,9 @@ from gossipfl.transports.fault_scripts.events import (
 from gossipfl.transports.fault_scripts.links import Cut, Heal, Loss, OnLinks, Slow
 from gossipfl.transports.fault_scripts.paths import Paths
 from gossipfl.transports.fault_scripts.script import DOWN, TRANSITIONS, UP, FaultScript
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster
 from tests.simulation.device import Device
+from tests.transports.memory import Faults
 
 JUMP_MAX_S: Final = 3600.0
 

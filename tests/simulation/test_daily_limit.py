@@ -12,10 +12,10 @@ import trio
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.protocol.membership.detector import Detector
 from gossipfl.transports.base import HEADER_BYTES, PREFIX_BYTES
-from gossipfl.transports.memory import MemoryLink, MemoryNetwork
 from tests.durations import soaked
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import clouds, skewed
+from tests.transports.memory import MemoryLink, MemoryNetwork
 
 LIMIT = 50_000
 HOUR_S = 3600.0

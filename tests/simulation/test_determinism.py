@@ -9,9 +9,9 @@ import numpy as np
 import trio
 import trio.testing
 
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import SEED, Cluster
 from tests.simulation.readings import skewed
+from tests.transports.memory import Faults
 
 NODES: Final = 4
 DRAW: Final = """

@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 import trio
 
-from gossipfl.transports.memory import Faults
 from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
 from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.readings import clouds, skewed
+from tests.transports.memory import Faults
 
 BAD: Final = Faults(delay_s=0.02, jitter_s=0.05, loss=0.2, duplicate=0.1, reorder=0.1, hold_s=0.3)
 

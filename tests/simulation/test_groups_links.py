@@ -16,7 +16,6 @@ from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.gossip.choice import weight_between
 from gossipfl.protocol.wire.groups import GroupBegin, GroupState, GroupSum
 from gossipfl.protocol.wire.messages import KnownMoments, Reply, Request
-from gossipfl.transports.memory import Faults
 from gossipfl.transports.secure import SecureLink
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.grouped import (
@@ -30,6 +29,7 @@ from tests.simulation.grouped import (
     waits_for,
 )
 from tests.simulation.readings import clouds, skewed
+from tests.transports.memory import Faults
 
 SEED = CoordinatorSettings(deadline_s=30.0)
 

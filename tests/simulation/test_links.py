@@ -11,9 +11,9 @@ import numpy as np
 import trio
 
 from gossipfl.gossip.links import connector
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import SteadyCluster, until
 from tests.simulation.readings import skewed
+from tests.transports.memory import Faults
 
 STATIC: Final = {"mdns": False, "hints": False}
 

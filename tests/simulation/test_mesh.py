@@ -12,9 +12,9 @@ import trio
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, settle
 from tests.simulation.readings import clouds, skewed
+from tests.transports.memory import Faults
 
 NODES = 5
 STANDARDISED = attrs.evolve(MANIFEST, standardise="feature")

@@ -13,12 +13,12 @@ from gossipfl.protocol.membership.overlay import QUIET_S
 from gossipfl.protocol.membership.own_record import OwnRecord
 from gossipfl.protocol.membership.records import Obituary, sign_obituary
 from gossipfl.protocol.wire.messages import Members, PingRequest, PingResult, decode, encode
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import Cluster, SteadyCluster, settle, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end, send_all
 from tests.simulation.readings import skewed
 from tests.simulation.test_links import set_peers
+from tests.transports.memory import Faults
 
 # Rounds are rare, so that only the overlay's own messages keep links open.
 QUICK: Final[dict[str, Any]] = {

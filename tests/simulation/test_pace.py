@@ -23,7 +23,6 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.membership.overlay import Overlay
 from gossipfl.protocol.wire.messages import Members, Ping, Pong
-from gossipfl.transports.memory import Faults
 from tests.simulation.cluster import MANIFEST, Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.multicast import MulticastDiscovery
@@ -32,6 +31,7 @@ from tests.simulation.test_private import PRIVATE
 from tests.simulation.test_releases import GOOD, phases
 from tests.simulation.test_unlabelled import unlabelled
 from tests.simulation.test_viewer import in_state
+from tests.transports.memory import Faults
 
 HOUR_S = 3600.0
 DEFAULTS = {"interval_s": None, "resend_s": 10.0, "validation": 0.0}

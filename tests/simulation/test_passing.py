@@ -19,8 +19,8 @@ from gossipfl.protocol.invitations.passing import Kind, Step, read_step
 from gossipfl.protocol.invitations.text import Invitation
 from gossipfl.protocol.security.admission import open_with
 from gossipfl.protocol.security.identity import DeviceKey
-from gossipfl.transports.memory import MemoryNetwork
 from tests.simulation.drafted import Drafted
+from tests.transports.memory import MemoryNetwork
 
 
 class Site:

@@ -14,12 +14,12 @@ import trio.testing
 from gossipfl.data.dataset import Dataset
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.transports.fault_scripts.script import FaultScript, parse_script
-from gossipfl.transports.memory import Faults
 from tests.durations import soaked
 from tests.simulation.checks import assert_links_agree, seeded
 from tests.simulation.cluster import SEED, Cluster, SteadyCluster, settle, until
 from tests.simulation.readings import clouds, skewed
 from tests.simulation.scripted import draw_script, play
+from tests.transports.memory import Faults
 
 NODES: Final = 5
 FAST: Final = {

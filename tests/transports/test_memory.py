@@ -7,7 +7,7 @@ import trio.testing
 
 from gossipfl.errors import ConfigError, LocalProtocolError, RemoteProtocolError, Unreachable
 from gossipfl.transports.base import Traffic
-from gossipfl.transports.memory import Faults, MemoryNetwork
+from tests.transports.memory import Faults, MemoryNetwork
 
 FRAMES = [bytes([i % 256, i // 256]) for i in range(2000)]
 

@@ -14,9 +14,9 @@ from gossipfl.errors import (
 )
 from gossipfl.protocol.security.noise import LINK_PROTOCOL, Handshake
 from gossipfl.transports.base import Link
-from gossipfl.transports.memory import Faults, MemoryNetwork
 from gossipfl.transports.secure import Credentials, SecureLink, secure_accept, secure_dial
 from gossipfl.transports.tcp import TcpTransport
+from tests.transports.memory import Faults, MemoryNetwork
 
 CLUSTER_KEY = bytes(range(32))
 

@@ -35,7 +35,7 @@ from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.state.moving import move, stored_admission
 from gossipfl.transports.base import Link
-from gossipfl.transports.memory import MemoryNetwork
+from tests.transports.memory import MemoryNetwork
 
 MANIFEST = Manifest(cluster="home", schema=Schema(columns=3, target="y", classes=("0", "1")))
 HOUR_S = 3600

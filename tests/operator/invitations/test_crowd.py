@@ -31,8 +31,8 @@ from gossipfl.protocol.security.admission import open_with
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.runtime.observer import Observer
 from gossipfl.runtime.state.home import Home
-from gossipfl.transports.memory import MemoryNetwork
 from tests.operator.invitations.test_admitting import HOUR_S, Inviter
+from tests.transports.memory import MemoryNetwork
 
 FETCH = "gossipfl.node.joining.request.fetch_over_network"
 
