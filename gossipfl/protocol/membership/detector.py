@@ -74,7 +74,7 @@ class Detector:
         self._settings = settings
         self._rng = rng
         self._members = members
-        self.health = LocalHealth(settings.health_max - 1 if settings.lifeguard else 0)
+        self.health = LocalHealth(settings.health_max - 1)
         self._watched: dict[Id, Watched] = {}
         self._suspects: dict[Id, Suspicion] = {}
         self._probes: list[Probe] = []
@@ -131,7 +131,7 @@ class Detector:
         watched.failed_probes = 0
         if not (self._probes or self._suspects or self._relayed):
             return []
-        return [*self._clear(peer), *self._answer_requesters(peer, alive=True)]
+        return [*self._clear(peer), *self._answer_requesters(peer)]
 
     def handle_request(self, peer: Id, now_s: float) -> None:
         """This node has sent a request that the neighbour answers at once. It replaces a ping."""
@@ -147,8 +147,8 @@ class Detector:
                     reason = "it answers other members, but not on this link"
                     ended = self._end_if_stuck(FAILED_PROBES_MAX, probe.target, reason)
                     return [*self._clear(probe.target), *ended]
-                probe.relays[peer] = self._settings.lifeguard
-                if probe.target in self._suspects and self._settings.lifeguard:
+                probe.relays[peer] = True
+                if probe.target in self._suspects:
                     self._suspects[probe.target].witnesses.add(peer)
         return []
 
@@ -175,7 +175,7 @@ class Detector:
         ended = self._end_if_stuck(
             FAILED_PROBES_REACHED_MAX, peer, "it answers new connections, but not on this link"
         )
-        return [*self._answer_requesters(peer, alive=True), *self._clear(peer), *ended]
+        return [*self._answer_requesters(peer), *self._clear(peer), *ended]
 
     def tick(self, now_s: float) -> list[Effect]:
         """Execute all steps that are due."""
@@ -198,7 +198,7 @@ class Detector:
         deadlines move.
         """
         late_s = now_s - self.wake_s
-        if not self._settings.lifeguard or late_s < self._settings.probe_timeout_s / 2:
+        if late_s < self._settings.probe_timeout_s / 2:
             return
         self.health.note(1)
         for probe in self._probes:
@@ -213,9 +213,8 @@ class Detector:
             target = min(calm, key=self._last_sign_s)
             if now_s - self._last_sign_s(target) >= self._patience_s(calm, now_s, interval_s):
                 yield from self._probe(target, now_s, interval_s)
-        if self._settings.lifeguard:
-            for target in list(self._suspects):
-                yield from self._probe(target, now_s, interval_s)
+        for target in list(self._suspects):
+            yield from self._probe(target, now_s, interval_s)
 
     def _patience_s(self, calm: list[Id], now_s: float, interval_s: float) -> float:
         """The silence before a probe. It follows the pace while other neighbours are heard."""
@@ -284,7 +283,7 @@ class Detector:
     def _probe_silent(self, now_s: float) -> Iterator[Effect]:
         """Probe all silent neighbours at once, because failures often come in groups."""
         interval_s = self._settings.probe_interval_s * self.health.factor
-        for peer in list(self._watched) if self._settings.lifeguard else ():
+        for peer in list(self._watched):
             if now_s - self._last_sign_s(peer) >= interval_s and peer not in self._suspects:
                 yield from self._probe(peer, now_s, interval_s)
 
@@ -310,13 +309,12 @@ class Detector:
             self.unwatch(peer)
             yield Dead(peer)
 
-    def _answer_requesters(self, target: Id, *, alive: bool) -> Iterator[Effect]:
+    def _answer_requesters(self, target: Id) -> Iterator[Effect]:
         for probe in [each for each in self._relayed if each.target == target]:
             self._relayed.remove(probe)
-            yield Send(probe.requester, PingResult(probe.number, alive))
+            yield Send(probe.requester, PingResult(probe.number, True))
 
     def _expire_relayed(self, now_s: float) -> Iterator[Effect]:
         for probe in [each for each in self._relayed if now_s >= each.until_s]:
             self._relayed.remove(probe)
-            if self._settings.lifeguard:
-                yield Send(probe.requester, PingResult(probe.number, False))
+            yield Send(probe.requester, PingResult(probe.number, False))

@@ -4,7 +4,7 @@ import math
 from typing import Final
 
 import attrs
-from attrs.validators import ge, gt, in_
+from attrs.validators import ge, gt
 
 from gossipfl.common.time_units import DAY_S
 from gossipfl.errors import ConfigError
@@ -35,9 +35,6 @@ class Settings:
     health_max: largest factor for probe intervals while this node itself is slow.
     shuffle_interval_s: time between two shuffles, in which a node and one neighbour compare their
         known members.
-    lifeguard: use the extensions of Lifeguard: local health, negative results, dynamic suspicion
-        timeouts and repeated probes (Dadgar, Phillips and Currey, "Lifeguard", 2018). False selects
-        plain SWIM (Das, Gupta and Motivala, 2002).
     members_max: maximum number of other members in the table. view: number of links to keep.
         view_max: maximum number of links.
     """
@@ -49,7 +46,6 @@ class Settings:
     suspicion_max: int = attrs.field(default=6, validator=ge(1))
     health_max: int = attrs.field(default=8, validator=ge(1))
     shuffle_interval_s: float = attrs.field(default=60.0, validator=gt(0))
-    lifeguard: bool = attrs.field(default=True, validator=in_((True, False)))
     members_max: int = attrs.field(default=1024, validator=ge(1))
     view: int = attrs.field(default=4, validator=ge(1))
     view_max: int = attrs.field(default=8, validator=ge(1))

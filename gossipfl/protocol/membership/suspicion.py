@@ -49,7 +49,5 @@ def suspect(settings: Settings, members: int, now_s: float, relays: int) -> Susp
     relays: how many other members were asked. A node that can ask none does not wait for witnesses.
     """
     least_s = shortest_s(settings, members)
-    if not settings.lifeguard:
-        return Suspicion(now_s, least_s, least_s, 0)
     needed = min(max(0, settings.suspicion - 2), relays)
     return Suspicion(now_s, least_s, least_s * settings.suspicion_max, needed)

@@ -15,7 +15,6 @@ from gossipfl.protocol.membership.suspicion import Suspicion, shortest_s, suspec
 from gossipfl.protocol.wire.messages import Ping, PingRequest, PingResult
 
 SETTINGS = Settings(probe_interval_s=1.0, probe_timeout_s=0.3)
-PLAIN = attrs.evolve(SETTINGS, lifeguard=False)
 PEERS = tuple(bytes([i]) * 8 for i in range(1, 6))
 A, B, C, D, E = PEERS
 
@@ -76,14 +75,13 @@ def test_a_neighbour_that_sent_a_frame_recently_is_not_probed() -> None:
     assert run.log == []
 
 
-@pytest.mark.parametrize("settings", [SETTINGS, PLAIN], ids=["lifeguard", "plain"])
-def test_a_silent_neighbour_is_suspected_and_then_declared_dead(settings: Settings) -> None:
-    run = Run(detector(settings), (B, C, D, E))
+def test_a_silent_neighbour_is_suspected_and_then_declared_dead() -> None:
+    run = Run(detector(), (B, C, D, E))
     run.until(60)
     (suspected_s,), (dead_s,) = run.times(LogEvent, A), run.times(Dead, A)
     assert suspected_s <= 5 * 1.1 + 1  # its turn, and the length of a probe
     # Relays that fail as well are the witnesses that shorten its time to the shortest.
-    assert dead_s - suspected_s == pytest.approx(shortest_s(settings, 10), abs=1.1)
+    assert dead_s - suspected_s == pytest.approx(shortest_s(SETTINGS, 10), abs=1.1)
     assert not [e for _, e in run.log if isinstance(e, Dead) and e.peer != A]
 
 
@@ -192,10 +190,6 @@ def test_deadlines_are_postponed_while_this_process_is_suspended() -> None:
     effects = run.subject.tick(run.now_s + 1000)
     assert not [e for e in effects if isinstance(e, Dead)]
     assert run.subject.health.score > 0
-    plain = Run(detector(PLAIN), (B, C, D, E))
-    while not plain.subject.is_suspect(A):
-        plain.until(plain.now_s + 0.1)
-    assert Dead(A) in plain.subject.tick(plain.now_s + 1000)  # the control
 
 
 def test_a_node_without_any_answers_probes_less_often() -> None:
