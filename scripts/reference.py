@@ -7,9 +7,11 @@ from collections.abc import Iterable, Mapping, Sequence
 import attrs
 
 from gossipfl.cli import node
+from gossipfl.cluster.privacy.terms import Privacy
+from gossipfl.cluster.protection import RELEASABLE, Protection
 from gossipfl.common.options import flag_of
 from gossipfl.config import KEYS, NodeConfig
-from gossipfl.fleet.audit.outflow import write_table
+from gossipfl.fleet.audit.outflow import FLOWS, Flow, Need
 from gossipfl.microcontrollers.gateway.settings import AGENT_KEYS, GatewayConfig
 from gossipfl.node.seeding import NODE_KEYS
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
@@ -129,8 +131,31 @@ def print_sections(fields: Fields, sections: Mapping[str, Sequence[str]], rest: 
 
 
 def print_outflow() -> None:
-    """The table of SECURITY.md."""
-    print(write_table())
+    """The table of SECURITY.md, in Markdown."""
+    private = Protection(Privacy(epsilon=1), is_continual=True)
+    columns = Protection(), private, Protection(secure_aggregation=True, is_continual=True)
+    lines = [
+        "| what | to whom | ordinary | `--privacy` | `--secure-aggregation` | carried by |",
+        "| --- | --- | --- | --- | --- | --- |",
+    ]
+    for flow in FLOWS:
+        to = f"{flow.to}, only {flow.need}" if flow.need else flow.to
+        carriers = ", ".join(each for each in flow.carriers.split() if "/" not in each)
+        cells = flow.what, to, *(outflow_cell(flow, each) for each in columns), carriers
+        lines.append(f"| {' | '.join(cells)} |")
+    print("\n".join(lines))
+
+
+def outflow_cell(flow: Flow, protection: Protection) -> str:
+    if flow.need is Need.GROUPS and not protection.secure_aggregation:
+        return "never"
+    if flow.item is None:
+        return "plain"
+    if flow.need is Need.BOARD and not protection.is_plain(flow.item):
+        return "never"  # a gateway requests only what may leave as it is
+    if flow.item in RELEASABLE and not protection.is_plain(flow.item):
+        return f"only if released, to {flow.to}"
+    return " and ".join(protection.rules(flow.item))
 
 
 def print_table(fields: Fields) -> None:

@@ -10,7 +10,6 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import RELEASABLE, Item, Protection, Release
 
 
@@ -218,31 +217,3 @@ def list_outflow(
         what = _DAY_COUNT if counts_days else flow.what
         found.append(Outflow(what=what, to=flow.to, leaves=leaves, form=form))
     return found
-
-
-def write_table() -> str:
-    """The table of SECURITY.md, in Markdown."""
-    private = Protection(Privacy(epsilon=1), is_continual=True)
-    columns = Protection(), private, Protection(secure_aggregation=True, is_continual=True)
-    lines = [
-        "| what | to whom | ordinary | `--privacy` | `--secure-aggregation` | carried by |",
-        "| --- | --- | --- | --- | --- | --- |",
-    ]
-    for flow in FLOWS:
-        to = f"{flow.to}, only {flow.need}" if flow.need else flow.to
-        carriers = ", ".join(each for each in flow.carriers.split() if "/" not in each)
-        cells = flow.what, to, *(_cell(flow, each) for each in columns), carriers
-        lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines)
-
-
-def _cell(flow: Flow, protection: Protection) -> str:
-    if flow.need is Need.GROUPS and not protection.secure_aggregation:
-        return "never"
-    if flow.item is None:
-        return "plain"
-    if flow.need is Need.BOARD and not protection.is_plain(flow.item):
-        return "never"  # a gateway requests only what may leave as it is
-    if flow.item in RELEASABLE and not protection.is_plain(flow.item):
-        return f"only if released, to {flow.to}"
-    return " and ".join(protection.rules(flow.item))

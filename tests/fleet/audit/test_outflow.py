@@ -5,10 +5,11 @@ from pathlib import Path
 from typing import get_args
 
 from gossipfl.cluster.protection import RULES, Item, Protection
-from gossipfl.fleet.audit.outflow import FLOWS, Need, list_outflow, write_table
+from gossipfl.fleet.audit.outflow import FLOWS, Need, list_outflow
 from gossipfl.fleet.delivery.notices import Notice
 from gossipfl.protocol.devices.messages import FromDevice, ToDevice
 from gossipfl.protocol.wire.messages import TYPES
+from scripts.reference import print_outflow
 
 ROOT = Path(__file__).parents[3]
 ADVICE = "add it to FLOWS in fleet/audit/outflow.py"
@@ -60,9 +61,11 @@ def test_each_module_that_opens_a_connection_or_runs_a_program_is_listed():
     assert all((package / each).exists() for each in PATHS)
 
 
-def test_security_md_has_the_table_of_the_code():
+def test_security_md_has_the_table_of_the_code(capsys):
+    print_outflow()
+    table = capsys.readouterr().out
     page = (ROOT / "SECURITY.md").read_text("utf-8")
-    assert f"\n\n{write_table()}\n\n" in page, "paste the output of scripts/reference.py outflow"
+    assert f"\n\n{table}\n" in page, "paste the output of scripts/reference.py outflow"
 
 
 def test_forms_follow_the_protection(monkeypatch):
