@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 
 import trio
-from attrs import define, frozen
+from attrs import define
 
 from gossipfl.errors import LocalProtocolError, PeerError
 
@@ -125,27 +125,12 @@ class Transport(ABC):
         return ()
 
 
-@frozen
-class ReceptionStatistics:
-    """Accepted links: open now, accepted in total, refused because all links were in use, and
-    ended by a fault.
-    """
-
-    open: int
-    accepted: int
-    turned_away: int
-    failed: int
-
-
 class Reception:
     """Manages accepted links: limits their number, handles their faults, and closes them."""
 
     def __init__(self, links_max: int = LINKS_MAX) -> None:
         self._links_max = links_max
-        self._open = self._accepted = self._turned_away = self._failed = 0
-
-    def statistics(self) -> ReceptionStatistics:
-        return ReceptionStatistics(self._open, self._accepted, self._turned_away, self._failed)
+        self._open = 0
 
     async def host(self, link: Link, on_link: Handler) -> None:
         """Run `on_link`, then close the link. Above the limit it is closed at once, so that the
@@ -153,14 +138,12 @@ class Reception:
         """
         async with link:
             if self._open >= self._links_max:
-                self._turned_away += 1
                 return
             self._open += 1
-            self._accepted += 1
             try:
                 await on_link(link)
             except* PeerError, trio.TooSlowError:  # nurseries raise exception groups
-                self._failed += 1
+                pass
             finally:
                 self._open -= 1
 

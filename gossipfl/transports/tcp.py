@@ -24,7 +24,6 @@ from gossipfl.transports.base import (
     Handler,
     Link,
     Reception,
-    ReceptionStatistics,
     Traffic,
     Transport,
     check_frame,
@@ -243,22 +242,15 @@ class TcpTransport(Transport):
     listen: `host:port` on which to accept links. An empty host means all addresses, port 0 any free
         port.
     links_max: maximum number of accepted links. Further ones are closed at once.
-    frame_max: maximum length of a frame.
     """
 
-    def __init__(
-        self, listen: str = ":0", *, links_max: int = LINKS_MAX, frame_max: int = FRAME_MAX
-    ) -> None:
+    def __init__(self, listen: str = ":0", *, links_max: int = LINKS_MAX) -> None:
         self._host, self._port = parse_address(listen)
-        self._frame_max = frame_max
         self._reception = Reception(links_max)
         self._listeners: list[trio.socket.SocketType] = []
 
     def listeners(self) -> list[trio.socket.SocketType]:
         return self._listeners
-
-    def statistics(self) -> ReceptionStatistics:
-        return self._reception.statistics()
 
     async def dial(self, address: str) -> Link:
         host, port = parse_address(address)
@@ -267,7 +259,7 @@ class TcpTransport(Transport):
         return self._link(await connect(host, port, address), address)
 
     def _link(self, stream: trio.SocketStream, peer: str) -> Link:
-        return StreamLink(TcpStream(stream), peer, self._frame_max, local_host(stream))
+        return StreamLink(TcpStream(stream), peer, local=local_host(stream))
 
     async def serve(
         self, on_link: Handler, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED

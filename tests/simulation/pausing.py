@@ -4,7 +4,7 @@ from typing import Final
 
 import trio
 
-from gossipfl.transports.base import Handler, Link, ReceptionStatistics, Transport
+from gossipfl.transports.base import Handler, Link, Transport
 
 
 class Gate:
@@ -37,9 +37,6 @@ class PausingTransport(Transport):
     def __init__(self, transport: Transport, gate: Gate) -> None:
         self._transport: Final = transport
         self._gate: Final = gate
-
-    def statistics(self) -> ReceptionStatistics:
-        return self._transport.statistics()
 
     async def dial(self, address: str) -> Link:
         await self._gate.passed()

@@ -22,7 +22,6 @@ from gossipfl.transports.base import (
     Handler,
     Link,
     Reception,
-    ReceptionStatistics,
     Traffic,
     Transport,
     check_frame,
@@ -271,9 +270,6 @@ class MemoryTransport(Transport):
         self._network = network
         self._name = name
         self._reception = Reception(links_max)
-
-    def statistics(self) -> ReceptionStatistics:
-        return self._reception.statistics()
 
     async def dial(self, address: str) -> Link:
         return await self._network.connect(self._name, address)

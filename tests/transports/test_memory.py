@@ -243,10 +243,11 @@ async def test_server_survives_failing_links_and_frees_its_name(autojump_clock) 
             await link.send(b"x")
             with pytest.raises(Unreachable):
                 await link.receive()
-        for _ in range(2):  # the loop above leaves room for one more
-            await network.transport("a").dial("b")
-        await trio.testing.wait_all_tasks_blocked()
-        assert transport.statistics().turned_away == 1
+        accepted = await network.transport("a").dial("b")  # the loop above leaves room for it
+        turned_away = await network.transport("a").dial("b")
+        with pytest.raises(Unreachable):
+            await turned_away.receive()
+        await accepted.send(b"x")
         nursery.cancel_scope.cancel()
     with pytest.raises(Unreachable):
         await network.transport("a").dial("b")

@@ -116,7 +116,6 @@ async def test_failing_links_do_not_affect_the_server(loopback, nursery) -> None
     async with await loopback.dial(address) as link:
         await link.send(b"anything")
         assert await link.receive() == b"fine"
-    assert loopback.statistics().failed == 4
 
 
 async def test_a_bug_in_on_link_is_not_hidden(loopback) -> None:
@@ -131,8 +130,16 @@ async def test_a_bug_in_on_link_is_not_hidden(loopback) -> None:
 
 
 async def test_links_above_the_limit_are_closed_at_once(nursery) -> None:
+    ended = trio.Event()
+
+    async def echo_until_the_end(link) -> None:
+        try:
+            await echo(link)
+        finally:
+            ended.set()
+
     transport = TcpTransport("127.0.0.1:0", links_max=2)
-    address = await nursery.start(transport.serve, echo)
+    address = await nursery.start(transport.serve, echo_until_the_end)
     first, second = await transport.dial(address), await transport.dial(address)
     for link in (first, second):
         await link.send(b"x")
@@ -141,19 +148,19 @@ async def test_links_above_the_limit_are_closed_at_once(nursery) -> None:
         with pytest.raises(Unreachable):
             await third.receive()
     await first.aclose()
-    await until(lambda: transport.statistics().open == 1)
+    await until(ended.is_set)
     async with await transport.dial(address) as fourth:
         await fourth.send(b"room again")
         assert await fourth.receive() == b"room again"
     await second.aclose()
-    assert transport.statistics().turned_away == 1
 
 
 async def test_cancelled_server_closes_its_links_and_frees_its_port(loopback) -> None:
     async with trio.open_nursery() as nursery:
-        address = await nursery.start(loopback.serve, hang)
+        address = await nursery.start(loopback.serve, echo)
         link = await loopback.dial(address)
-        await until(lambda: loopback.statistics().open == 1)
+        await link.send(b"accepted")
+        await link.receive()
         nursery.cancel_scope.cancel()
     with pytest.raises(Unreachable):
         await link.receive()
