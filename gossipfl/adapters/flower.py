@@ -114,17 +114,6 @@ class FlowerModel:
         return _reply(self._app, self._context, _message_type(self._app, kind), content)
 
 
-def initial_arrays(app: object, context: NodeContext) -> dict[str, Any]:
-    """The initial arrays of an app with a client_fn. Raises ConfigError for other apps."""
-    found = FlowerModel(app, ArrayLayout([]), context).initial_arrays()
-    if not found:
-        raise ConfigError(
-            "a ClientApp does not say which arrays it trains, its server does: name what makes "
-            "them with --arrays package.module:name, such as the torch module's class"
-        )
-    return found
-
-
 def flower_context(context: NodeContext) -> Context:
     """The same information as Flower's own object."""
     return Context(

@@ -145,11 +145,10 @@ KINDS: Final[dict[str, Kind]] = {
         "FANOUT random receivers per node, new in each round", EpidemicLocal, (_FANOUT,), drawn=True
     ),
 }
-USAGE: Final = (*(kind.usage(name) for name, kind in KINDS.items()), f"{EDGES}FILE")
 
 
 def parse_topology(text: str, seed: int = 0) -> Topology:
-    """The topology that `text` names, in a form of USAGE. `data/readers/edge_file.py` reads files.
+    """The topology that `text` names, as one of KINDS. `data/readers/edge_file.py` reads files.
 
     seed: random seed of topologies with random links.
     Raises ConfigError.

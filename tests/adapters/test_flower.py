@@ -103,18 +103,9 @@ def test_other_objects_than_client_apps_are_refused(flwr):
         model({})
 
 
-def test_apps_without_a_client_fn_need_the_option_arrays(replying):
-    from gossipfl.adapters.flower import initial_arrays
-
-    with pytest.raises(ConfigError, match="name what makes them with --arrays"):
-        initial_arrays(replying(lambda message, context: None), CONTEXT)
-
-
 def test_apps_with_a_client_fn_are_trained_and_evaluated(flwr):
     from flwr.client import NumPyClient
     from flwr.clientapp import ClientApp
-
-    from gossipfl.adapters.flower import initial_arrays
 
     class Client(NumPyClient):
         def get_parameters(self, config):
@@ -128,7 +119,7 @@ def test_apps_with_a_client_fn_are_trained_and_evaluated(flwr):
             return 0.5, 3, {"accuracy": 0.75}
 
     app = ClientApp(client_fn=lambda context: Client().to_client())
-    start = initial_arrays(app, CONTEXT)
+    start = model(app, ArrayLayout([])).initial_arrays()
     assert [array.dtype.name for array in start.values()] == ["float32", "float64"]
     adapter = model(app, ArrayLayout(describe(start)))
     trained = adapter.train(list(start.values()))

@@ -38,7 +38,7 @@ Losses = dict[Column, Float64Array]
 Holdouts = Mapping[str, Holdout]
 Tested = Iterator[tuple[str, Losses]]
 HALVES: Final = 2
-# As on a real node.
+# The share of its earlier rows that each node holds out, as a real node does.
 OWN_VALIDATION: Final = 0.1
 # The simulator has to score its nodes on some rows, but nothing reads these scores.
 SCORED_ROWS: Final = 50
@@ -176,10 +176,7 @@ def train_together(fleet: Fleet, holdouts: Sequence[Holdout], rounds: int) -> li
     return [each.on_node(model, rounds) for each, model in zip(holdouts, models, strict=True)]
 
 
-def _simulate_cluster(
-    fleet: Fleet, holdouts: Sequence[Holdout], rounds: int, validation: float = OWN_VALIDATION
-) -> FinalModels:
-    """validation: the share of its earlier rows that each node holds out."""
+def _simulate_cluster(fleet: Fleet, holdouts: Sequence[Holdout], rounds: int) -> FinalModels:
     rows, devices = joined_devices([each.earlier for each in holdouts])
     experiment = Experiment(
         manifest=rescaled(fleet.manifest, rows, fleet.spec),
@@ -187,7 +184,7 @@ def _simulate_cluster(
         partition="by-group",
         rounds=rounds,
         evaluate_every=rounds,
-        own_validation=validation,
+        own_validation=OWN_VALIDATION,
         seed=fleet.spec.seed,
     )
     scored = rows.take(np.arange(0, len(rows), -(-len(rows) // SCORED_ROWS)))

@@ -1,13 +1,12 @@
 """One simulation run, from its description to its result."""
 
 import math
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, nullcontext
 from typing import Any, Final
 
 import numpy as np
 from attrs import asdict, evolve, field, frozen
-from attrs.validators import instance_of, optional
 from cattrs import Converter
 from cattrs.gen import make_dict_unstructure_fn, override
 
@@ -28,8 +27,7 @@ from gossipfl.lab.simulation.attacks.base import Attack
 from gossipfl.lab.simulation.baselines.aggregation import PREFIX, AnyRule, make_merge
 from gossipfl.lab.simulation.baselines.alone import ALONE, CENTRAL, Alone
 from gossipfl.lab.simulation.chance import stream
-from gossipfl.lab.simulation.checks import checked
-from gossipfl.lab.simulation.churn import Churn, OnOff, Presence, Trace
+from gossipfl.lab.simulation.churn import Churn, Presence
 from gossipfl.lab.simulation.coordinated import Coordinated
 from gossipfl.lab.simulation.engine import Engine
 from gossipfl.lab.simulation.faults import schedule_faults
@@ -106,9 +104,7 @@ class Experiment(Scenario):
     partition: str = "iid"
     topology: str | Topology = TOPOLOGY
     rounds: int = field(default=150, validator=Within(1))
-    churn: Churn | None = field(
-        default=None, validator=checked(optional(instance_of((OnOff, Trace))))
-    )
+    churn: Churn | None = None
     faults: FaultScript = QUIET
     limits: Limits = field(factory=Limits)
     group_size: int | None = None
@@ -247,17 +243,6 @@ def run(
             report(found)
         elif not isinstance(found, Result):
             tick(found)
-    assert isinstance(found, Result)
-    return found
-
-
-def simulate(
-    experiment: Experiment, rows: Rows, finish: Finish = lambda candidates: None
-) -> Generator[Point, None, Result]:
-    """Like `run`, but yields the evaluations and returns the result."""
-    for found in follow(experiment, rows, finish):
-        if isinstance(found, Point):
-            yield found
     assert isinstance(found, Result)
     return found
 

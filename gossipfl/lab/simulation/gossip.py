@@ -189,7 +189,6 @@ class Gossip:
             node.start()
 
     def _make_node(self, number: int, world: World) -> SimulatedNode:
-        """A benchmark overrides it."""
         allowance = Allowance(self._limits)
         scheme = self._scheme
         if self._limits:  # each node's own byte account limits the length of its messages

@@ -25,7 +25,7 @@ from gossipfl.data.resampling.inference import infer_kind, presume_kind
 from gossipfl.data.sources import load_written
 from gossipfl.data.table import Column
 from gossipfl.data.transforms.chip_forecast import ChipForecast
-from gossipfl.errors import DataError, GossipFLError, first_error
+from gossipfl.errors import DataError, GossipFLError
 from gossipfl.lab.swarm.microcontrollers import DeviceView, compile_device, play_device
 from gossipfl.lab.swarm.network import LOOPBACK, free_ports
 from gossipfl.lab.swarm.swarm import Swarm, enrol_devices
@@ -138,7 +138,7 @@ def run_forecasts(
 ) -> list[Point]:
     """Run the demonstration in an empty directory, and return the curve of the error.
 
-    Raises GossipFLError if a process ends by itself or the chips report nothing.
+    Raises GossipFLError, also in a group, if a process ends by itself or the chips report nothing.
     """
     directory.mkdir(parents=True, exist_ok=True)
     manifest = forecast_manifest("home", replay.forecast, seed)
@@ -164,7 +164,6 @@ async def _run(
     swarm.seed = swarm.admit("seed", ("--listen", address, "--no-mdns"), "seed")
     gateway, codes = enrol_devices(swarm, CHIPS, "--udp", udp, "--peer", address, *common)
     curve: list[Point] = []
-    error: BaseException | None = None
     try:
         await gateway.start([])
         async with swarm.running(), trio.open_nursery() as nursery:
@@ -184,13 +183,9 @@ async def _run(
                         curve.append(point)
                         show(point)
             nursery.cancel_scope.cancel()
-    except* GossipFLError as group:
-        error = first_error(group)
     finally:
         with trio.CancelScope(shield=True):
             await gateway.stop()
-    if error is not None:
-        raise error
     if not curve:
         raise GossipFLError(f"not every chip has reported in {PATIENCE_S:.0f} s: do readings vary?")
     return curve

@@ -29,7 +29,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.transforms.targets import VALUE_MAX, measure_scale
-from gossipfl.errors import ConfigError, GossipFLError, first_error
+from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.lab.swarm.demo import WATCH
 from gossipfl.lab.swarm.evaluation import Evaluator
 from gossipfl.lab.swarm.network import LOOPBACK, free_ports
@@ -167,17 +167,10 @@ def run_microcontrollers(
     """Run the demonstration in an empty directory, until each device has made its exchanges.
 
     own: a data file and its target, instead of the smartwatch readings.
-    Raises GossipFLError if a process ends by itself or the devices do not answer.
+    Raises GossipFLError, also in a group, if a process ends or the devices do not answer.
     """
     directory.mkdir(parents=True, exist_ok=True)
     task = _watch_task(directory, seed) if own is None else own_task(directory, seed, *own)
-    return run_task(directory, task, kind, seed, show, exchanges)
-
-
-def run_task(
-    directory: Path, task: Task, kind: str, seed: int, show: Show, exchanges: int
-) -> MicrocontrollersReport:
-    """Let devices learn any task; see `run_microcontrollers`."""
     warm_kernels(manifest=task.manifest)
     return trio.run(_run, directory, task, kind, seed, show, exchanges)
 
@@ -267,7 +260,6 @@ async def _run(
     views = [DeviceView(n, len(r)) for n, r in rows.items()]
     facts = facts_of(TrainedModel(manifest, manifest.initial_model(), task.scale))
     start = await trio.to_thread.run_sync(_prepare, kind, directory, facts, rows, test)
-    error: BaseException | None = None
     try:
         await gateway.start([])
         await gateway.wait_for_answer()
@@ -282,13 +274,9 @@ async def _run(
                     raise computer.died()
                 score = judge.score_view(view)
             nursery.cancel_scope.cancel()
-    except* GossipFLError as group:
-        error = first_error(group)
     finally:
         with trio.CancelScope(shield=True):
             await gateway.stop()
-    if error is not None:
-        raise error
     alone = partial(judge.train_alone, rounds=exchanges, seed=seed, validation=0.0)
     scores = [score, *map(alone, rows.values())]
     if facts.values:  # they are R squared

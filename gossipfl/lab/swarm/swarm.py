@@ -260,31 +260,19 @@ def from_files(data: Sequence[Path]) -> list[tuple[str, ...]]:
     return [("--data", str(path)) for path in data]
 
 
-class SwarmGateway:
-    """A gateway that is ready to start. Devices can be enrolled before and while it runs.
+def enrol_devices(swarm: Swarm, names: Sequence[str], *flags: str) -> tuple[Member, dict[str, str]]:
+    """A gateway that is ready to start, and the code of each device.
 
     flags: of `gossipfl gateway run`, at least those of its connections to devices.
     """
-
-    def __init__(self, swarm: Swarm, *flags: str) -> None:
-        self._directory = swarm.directory
-        self._operator = swarm.operator
-        home = swarm.directory / "gateway"
-        self._register = Register(home)
-        arguments = ["--state", str(home), "--listen", f"{LOOPBACK}:0", "--interface", LOOPBACK]
-        self.gateway = Member("gateway", home, [*arguments, *flags], command=("gateway", "run"))
-
-    def enrol(self, name: str) -> str:
-        """Enrol and admit a device. Returns its code."""
-        place, code = self._register.enrol(name)
-        join_file = self._directory / f"{name}.join"
+    home = swarm.directory / "gateway"
+    register = Register(home)
+    codes = {}
+    for name in names:
+        place, codes[name] = register.enrol(name)
+        join_file = swarm.directory / f"{name}.join"
         key = place.home.device_key().public
-        write_private(join_file, self._operator.admit(name, key, ("peer",)))
-        self._register.admit(join_file, any_size=True)
-        return code
-
-
-def enrol_devices(swarm: Swarm, names: Sequence[str], *flags: str) -> tuple[Member, dict[str, str]]:
-    """A gateway that is ready to start, and the code of each device."""
-    behind = SwarmGateway(swarm, *flags)
-    return behind.gateway, {name: behind.enrol(name) for name in names}
+        write_private(join_file, swarm.operator.admit(name, key, ("peer",)))
+        register.admit(join_file, any_size=True)
+    arguments = ["--state", str(home), "--listen", f"{LOOPBACK}:0", "--interface", LOOPBACK]
+    return Member("gateway", home, [*arguments, *flags], command=("gateway", "run")), codes

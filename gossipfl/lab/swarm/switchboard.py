@@ -12,7 +12,6 @@ It is a separate process, so that evaluating models does not delay frames.
 """
 
 import contextlib
-import ctypes
 import json
 import os
 import selectors
@@ -32,7 +31,6 @@ from gossipfl.transports.switch import Switch
 _TUN: Final = "/dev/net/tun"
 _TUNSETIFF: Final = 0x400454CA
 _TAP_WITHOUT_HEADER: Final = 0x0002 | 0x1000
-_CLONE_NEWNET: Final = 0x40000000
 _FRAME_MAX: Final = 2048  # above Ethernet's 1514
 _FRAMES_AT_ONCE: Final = 64
 _EVENT_BYTES_MAX: Final = 1024 * 1024
@@ -67,7 +65,7 @@ class Switchboard:
         """Create a namespace with one interface. Returns the descriptor of the interface's other
         end.
         """
-        _unshare_network()
+        os.unshare(os.CLONE_NEWNET)  # earlier namespaces stay open through their descriptors
         import fcntl  # other systems import this module, too
 
         device = os.open(_TUN, os.O_RDWR | os.O_NONBLOCK)
@@ -115,16 +113,6 @@ class Switchboard:
                 assert isinstance(event, OnLinks)
                 self._switch.paths.apply(event)
         return bool(part) and len(self._input) <= _EVENT_BYTES_MAX
-
-
-def _unshare_network() -> None:
-    """Move this process into a new network namespace. Earlier ones stay open through their
-    descriptors.
-    """
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.unshare(_CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number))
 
 
 def _reason(error: Exception) -> str:

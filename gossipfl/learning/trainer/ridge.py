@@ -71,15 +71,10 @@ class RidgeRunner:
         return reached, moments, loss, math.isfinite(loss) and bool(np.isfinite(reached).all())
 
 
-def solve(rows: ModelRows, known: Float32Array | None = None) -> Vector:
-    """The parameters of the ridge regression with the least error on rows that are left out.
-
-    known: f32[n, outputs], the outputs of another model. The regression learns what they lack.
-    """
+def solve(rows: ModelRows) -> Vector:
+    """The parameters of the ridge regression with the least error on rows that are left out."""
     shares = _shares(rows)
     wanted = _wanted(rows).astype(np.float64)
-    if known is not None:
-        wanted -= known
     middle = shares.astype(np.float32) @ rows.features
     level = shares @ wanted
     roots = np.sqrt(shares * len(rows))[:, None]

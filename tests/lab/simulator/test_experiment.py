@@ -126,7 +126,7 @@ def test_errors_name_the_wrong_value(changes, said):
 
 
 @pytest.mark.parametrize(
-    "wrong", [{"nodes": 0}, {"rounds": 1.5}, {"speed_spread": 0.5}, {"churn": 0.3}, {"resend_s": 0}]
+    "wrong", [{"nodes": 0}, {"rounds": 1.5}, {"speed_spread": 0.5}, {"resend_s": 0}]
 )
 def test_settings_are_checked(wrong):
     with pytest.raises(ConfigError, match=next(iter(wrong))):

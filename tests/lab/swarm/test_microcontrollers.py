@@ -47,9 +47,10 @@ def test_a_device_that_ends_by_itself_is_reported(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("gossipfl.lab.swarm.microcontrollers._micropython", lambda: "false")
     with (
         tempfile.TemporaryDirectory(prefix="gossipfl-") as directory,
-        pytest.raises(GossipFLError, match="ended: 1"),
+        pytest.raises(ExceptionGroup) as raised,
     ):
         run_microcontrollers(Path(directory), MICROPYTHON, 0, lambda _: None, exchanges=1)
+    assert raised.group_contains(GossipFLError, match="ended: 1")
 
 
 OWN = "mode;temperature;door\n" + "".join(
