@@ -27,10 +27,6 @@ COUNTED: Final = ("bool", *(f"{sign}int{bits}" for sign in ("", "u") for bits in
 RUNNING: Final = ("running_mean", "running_var")
 
 
-def _shape(shape: Iterable[int]) -> tuple[int, ...]:
-    return tuple(shape)
-
-
 @frozen(kw_only=True)
 class ArraySpec:
     """Name, shape, dtype and initial values of one array.
@@ -41,7 +37,7 @@ class ArraySpec:
     """
 
     name: str
-    shape: tuple[int, ...] = field(converter=_shape)
+    shape: tuple[int, ...] = field(converter=tuple[int, ...])
     dtype: str = "float32"
     fill: float = 0.0
     limit: float = 0.0

@@ -1,6 +1,5 @@
 """The agreement of a cluster whose model is trained by another framework."""
 
-from collections.abc import Iterable
 from functools import cached_property
 from typing import Final, Self
 
@@ -19,10 +18,6 @@ FRAMEWORKS: Final = ("flower", "numpy-client", "sklearn", "torch")
 ARRAYS_MAX: Final = 1024
 
 
-def _specs(arrays: Iterable[ArraySpec]) -> tuple[ArraySpec, ...]:
-    return tuple(arrays)
-
-
 @frozen(kw_only=True, slots=False, getstate_setstate=True)
 class ForeignManifest(Agreement):
     """An agreement on the arrays of a model. Its layers and data are not known.
@@ -36,7 +31,7 @@ class ForeignManifest(Agreement):
     """
 
     framework: str = field(validator=one_of(*FRAMEWORKS))
-    arrays: tuple[ArraySpec, ...] = field(converter=_specs)
+    arrays: tuple[ArraySpec, ...] = field(converter=tuple[ArraySpec, ...])
     corrected: bool = field(default=True, validator=check_flag)
     has_frozen: bool = field(default=False, validator=check_flag)
     pieces: tuple[bytes, ...] = field(default=(), repr=False)

@@ -1,6 +1,5 @@
 """The agreement of clusters with built-in models, and the decoding of all agreements."""
 
-from collections.abc import Iterable
 from functools import cached_property
 from typing import Any, Final, Literal
 
@@ -58,18 +57,6 @@ SCALED: Final = ("example", "row", "none")
 WIDTHS_KEPT: Final = 4
 
 
-def _layers(layers: Iterable[Layer]) -> tuple[Layer, ...]:
-    return tuple(layers)
-
-
-def _shape(shape: Iterable[int]) -> tuple[int, ...]:
-    return tuple(shape)
-
-
-def _names(names: Iterable[str]) -> tuple[str, ...]:
-    return tuple(names)
-
-
 def _loss(name: Loss | Literal["auto"], classes: int) -> Loss:
     """The loss for this number of classes, which is 0 for values. Raises ConfigError."""
     if name == "auto":
@@ -116,8 +103,8 @@ class Manifest(Agreement):
     schema: Schema
     standardise: str = "feature"
     basis: str = "identity"
-    layers: tuple[Layer, ...] = field(default=perceptron((32,)), converter=_layers)
-    shape: tuple[int, ...] = field(default=(), converter=_shape)
+    layers: tuple[Layer, ...] = field(default=perceptron((32,)), converter=tuple[Layer, ...])
+    shape: tuple[int, ...] = field(default=(), converter=tuple[int, ...])
     loss: Literal["auto", "cross-entropy", "squared-error", "binary", "huber"] = field(
         default="auto", validator=one_of("auto", *LOSSES)
     )
@@ -125,7 +112,7 @@ class Manifest(Agreement):
     training: TrainingSettings = attrs.Factory(TrainingSettings)
     personal: Personalisation = attrs.Factory(Personalisation)
     privacy: Privacy = attrs.Factory(Privacy)
-    trains: tuple[str, ...] = field(default=(), converter=_names)
+    trains: tuple[str, ...] = field(default=(), converter=tuple[str, ...])
     exchange_basis: str = PLAIN
     show_predictions: bool = field(default=False, validator=one_of(False, True))
     first_scale: float = field(default=1.0, validator=check_share)

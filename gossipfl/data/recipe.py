@@ -28,10 +28,6 @@ def _finite(_: object, attribute: "attrs.Attribute[float]", value: float) -> Non
         raise ConfigError(f"{attribute.name} of a column is a finite number, not {value!r}")
 
 
-def _strings(values: Iterable[str]) -> tuple[str, ...]:
-    return tuple(values)
-
-
 # Inputs of a multi-step forecast, besides two for each known covariate. Manifests imply them.
 CALENDAR: Final = ("sin day", "cos day", "sin half day", "cos half day", "weekend", "days ahead")
 FORECAST_INPUTS: Final = (
@@ -61,7 +57,7 @@ class ColumnRule:
     fill: float = attrs.field(default=0.0, validator=_finite)
     offset: float = attrs.field(default=0.0, validator=_finite)
     marked: bool = False
-    values: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    values: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     unit: str = ""
     is_fill_given: bool = False
 

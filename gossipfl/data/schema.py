@@ -28,20 +28,8 @@ _PLAIN_RULE: Final = ColumnRule()
 Anomalies = Literal["", "levels", "changes"]
 
 
-def _strings(names: Iterable[str]) -> tuple[str, ...]:
-    return tuple(names)
-
-
-def _numbers(numbers: Iterable[int]) -> tuple[int, ...]:
-    return tuple(numbers)
-
-
 def _columns(columns: Iterable[str] | int) -> tuple[str, ...] | int:
     return columns if isinstance(columns, int) else tuple(columns)
-
-
-def _rules(rules: Iterable[ColumnRule]) -> tuple[ColumnRule, ...]:
-    return tuple(rules)
 
 
 def _pairs(scale: Iterable[Iterable[float]]) -> tuple[tuple[float, float], ...]:
@@ -115,30 +103,30 @@ class Schema:
 
     columns: tuple[str, ...] | int = attrs.field(converter=_columns)
     target: tuple[str, ...] = attrs.field(converter=_targets)
-    classes: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    classes: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     values: int = 1
     windowing: Windowing = attrs.field(factory=Windowing)
-    dimensions: tuple[int, ...] = attrs.field(default=(), converter=_numbers)
-    recipe: tuple[ColumnRule, ...] = attrs.field(default=(), converter=_rules)
+    dimensions: tuple[int, ...] = attrs.field(default=(), converter=tuple[int, ...])
+    recipe: tuple[ColumnRule, ...] = attrs.field(default=(), converter=tuple[ColumnRule, ...])
     grid: Grid | None = None
     target_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=_pairs)
     input_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=_pairs)
     independent: bool = False
-    target_units: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    target_units: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     step_s: float = 0.0
-    increases: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    increases: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     knots: Knots = attrs.field(default=(), converter=_knots)
     anomalies: Anomalies = ""
     ahead: int = 0
-    errors: tuple[int, ...] = attrs.field(default=(), converter=_numbers)
+    errors: tuple[int, ...] = attrs.field(default=(), converter=tuple[int, ...])
     kinds: Kinds = attrs.field(default=(), converter=_kinds)
     idle: float | None = None
     empty_class: str = ""
-    steady: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    steady: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     rare: str = ""
     front_end: FeatureExtractor | None = None
     rate_hz: float = 0.0
-    groups: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    groups: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     captures: bool = False
     window_anomalies: bool = False
     environment: str = ""
@@ -148,7 +136,7 @@ class Schema:
     chip_forecast: ChipForecast | None = None
     pictures: PictureInputs | None = None
     weights: str = ""
-    optional: tuple[str, ...] = attrs.field(default=(), converter=_strings)
+    optional: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
 
     def __attrs_post_init__(self) -> None:
         object.__setattr__(self, "weights", self.weights or self._own_weights)

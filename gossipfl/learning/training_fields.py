@@ -3,7 +3,7 @@
 Commands load this file to show their help, so it does not import NumPy.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final, Literal
 
@@ -33,10 +33,6 @@ def check_flag(_: object, attribute: attrs.Attribute[bool], value: bool) -> None
     """Validator: true or false."""
     if type(value) is not bool:
         raise ConfigError(f"{attribute.name} is true or false, not {value!r}")
-
-
-def _numbers(values: Iterable[float]) -> tuple[float, ...]:
-    return tuple(values)
 
 
 @attrs.frozen(kw_only=True)
@@ -86,5 +82,7 @@ class TrainingFields:
         Within(0, 1000),
     )
     class_weights: tuple[float, ...] = attrs.field(
-        default=(), converter=_numbers, validator=attrs.validators.deep_iterable(Within(1e-3, 1e3))
+        default=(),
+        converter=tuple[float, ...],
+        validator=attrs.validators.deep_iterable(Within(1e-3, 1e3)),
     )
