@@ -81,7 +81,9 @@ def command(name: str | None, seed: int, keep: Path | None, as_json: bool) -> No
     console.print(SUBJECTS[name])
     with tempfile.TemporaryDirectory(prefix="gossipfl-") as temporary:
         if name in (ROOMS, PUMPS, CAMERAS):
-            _show_machines(name, keep or Path(temporary), seed, as_json=as_json)
+            from gossipfl.cli.demo_machines import show_machines
+
+            show_machines(name, keep or Path(temporary), seed, as_json=as_json)
             return
         from gossipfl.lab.swarm.demo import TESTED_ON
 
@@ -107,11 +109,6 @@ def _print(report: "WearablesReport | ThermostatsReport", *, as_json: bool) -> N
             "a check failed: run the demo with --keep DIRECTORY to read the nodes' logs"
         )
 
-
-def _show_machines(name: str, directory: Path, seed: int, *, as_json: bool) -> None:
-    from gossipfl.cli.demo_machines import show_machines
-
-    show_machines(name, directory, seed, as_json=as_json)
 
 
 def _run(

@@ -11,7 +11,7 @@ from typing import Final, NoReturn
 import click
 
 from gossipfl import __version__
-from gossipfl.cli.summaries import SUMMARIES
+from gossipfl.cli.summaries import SECTIONS, SUMMARIES
 from gossipfl.cli.support.lazy import LazyGroup
 from gossipfl.cli.support.secret_arguments import protect_arguments
 from gossipfl.errors import GossipFLError, all_errors
@@ -28,33 +28,9 @@ _ASCII_SIGNS: Final[dict[int, int | str]] = {
     ord("≥"): ">=",
     ord("≈"): "~",
 }
-# Headings of `gossipfl --help` and their commands. Each name is also a module of this package with
-# the attribute `command`, unless `modules` names another.
-SECTIONS: Final = {
-    "On one computer": (
-        *("demo", "data", "train", "predict", "evaluate", "model", "export", "import"),
-        *("compare", "replay"),
-    ),
-    "On each device": (
-        "key",
-        "node",
-        "status",
-        "journal",
-        "alarm",
-        "normal",
-        "label",
-        "sensor",
-        "disclose",
-        "doctor",
-        "service",
-        "audit",
-        "leave",
-    ),
-    "For all devices, on your computer": ("cluster", "watch", "release", "scan"),
-    "Servers and microcontrollers": ("seed", "gateway", "device"),
-    "Experiments": ("simulate", "swarm", "partition", "topology"),
-}
-COMMANDS: Final = tuple(name for names in SECTIONS.values() for name in names)
+# Each name is also a module of this package with the attribute `command`, unless `modules` names
+# another.
+COMMANDS: Final = tuple(SUMMARIES)
 NO_MEMORY: Final = (
     "there is not enough memory. Split a long log into a folder of smaller files, such as one for "
     "each month, give a node a lower --rows-max, or let this program use more memory"

@@ -5,8 +5,8 @@ import pytest
 from click.testing import CliRunner
 
 from gossipfl.cli.cluster_group import command as cluster
-from gossipfl.cli.main import COMMANDS, SECTIONS, gossipfl
-from gossipfl.cli.summaries import CLUSTER_SUMMARIES, SUMMARIES
+from gossipfl.cli.main import COMMANDS, gossipfl
+from gossipfl.cli.summaries import CLUSTER_SUMMARIES, SECTIONS, SUMMARIES
 from gossipfl.cli.support import sections
 from gossipfl.cli.support.lazy import SENTENCE_MAX
 

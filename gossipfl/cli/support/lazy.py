@@ -1,7 +1,7 @@
 """Groups of commands."""
 
 import importlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Final, NoReturn
 
@@ -48,7 +48,7 @@ class Group(click.Group):
         ctx: click.Context,
         formatter: click.HelpFormatter,
         heading: str,
-        names: Sequence[str],
+        names: Iterable[str],
     ) -> None:
         """Write one section of commands, with equal columns in all sections."""
         width = max(map(len, self.list_commands(ctx)))
@@ -80,7 +80,7 @@ class LazyGroup(Group):
         self,
         *args: Any,
         modules: Mapping[str, str],
-        sections: Mapping[str, Sequence[str]] | None = None,
+        sections: Mapping[str, Iterable[str]] | None = None,
         summaries: Mapping[str, str] | None = None,
         **settings: Any,
     ) -> None:
