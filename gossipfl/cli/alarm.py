@@ -4,7 +4,6 @@ import json
 import socket
 import time
 from datetime import datetime, timedelta
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,15 +15,15 @@ from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.node_settings import load_node
 from gossipfl.cli.support.running import CONFIG
+from gossipfl.cli.support.watching import ask_node
 from gossipfl.common.local_time import timestamp
-from gossipfl.common.paths import expand, readable
+from gossipfl.common.paths import readable
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.view import Delivery, OpenAlarm
 from gossipfl.fleet.words import day_and_hour, moment, stretch
-from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.status_socket import Answer, ask, read_answer
+from gossipfl.runtime.status_socket import Answer, read_answer
 
 RULE: Final = click.argument("words", metavar="[RULE]", nargs=-1)
 MACHINE: Final = click.option("--machine", metavar="NAME", help="The machine. Default: all.")
@@ -185,8 +184,7 @@ def _order(state: Path, machine: str | None, keys: dict[str, str | float | None]
 def _ask(state: Path, what: str, **more: str) -> Answer:
     if not readable(state).is_dir():
         raise StateError(f"no node has run in {state}: name its directory with --state")
-    home = Home(expand(state))
-    answer = trio.run(partial(ask, home.status_socket, what, "node", True, **more))
+    answer = ask_node(state, what, "node", works=True, **more)
     if "error" in answer:
         is_other = str(answer["error"]).startswith("ask one of")
         other = f"the program in {state} is starting, or takes no such order: ask again, or restart"

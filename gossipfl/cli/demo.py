@@ -110,7 +110,6 @@ def _print(report: "WearablesReport | ThermostatsReport", *, as_json: bool) -> N
         )
 
 
-
 def _run(
     name: str, directory: Path, seed: int, page: "SwarmPage | None"
 ) -> "WearablesReport | ThermostatsReport":

@@ -3,7 +3,6 @@
 import io
 import zipfile
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -59,7 +58,7 @@ def trained_arrays(state: Path, *, best: bool = False) -> dict[str, Array]:
     answer = None
     with suppress(StateError):  # no node is running
         query = "save" if manifest.has_long_vector else "model"
-        answer = trio.run(partial(ask, home.status_socket, query, works=query == "save"))
+        answer = trio.run(ask, home.status_socket, query, "node", query == "save")
     if answer is not None and answer.get("saved") is False:
         raise StateError(f"the node cannot store its model in {home.path}: free some space")
     saved = read_model(home.database, manifest.id) if home.database.exists() else None

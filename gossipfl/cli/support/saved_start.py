@@ -2,14 +2,13 @@
 
 import json
 from collections.abc import Iterable
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-import click
 from attrs import evolve, frozen
 
-from gossipfl.cli.support.running import warn_of_replaced
+from gossipfl.cli.support.running import say, warn_of_replaced
+from gossipfl.cli.support.watching import ask_node
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import read_toml, write_pair
 from gossipfl.config import COMMAND_LINE, SOURCES, NodeConfig, build_config
@@ -53,7 +52,7 @@ class Start:
         keys = self.saved.values.keys() & TASK_KEYS
         if not keys or not (joins or _has_other_operator(self.settings.state)):
             return self
-        _say("the saved task is not used, because the cluster's operator chooses it")
+        say("the saved task is not used, because the cluster's operator chooses it")
         return self._without(keys)
 
     def after_leaving(self) -> Start:
@@ -73,7 +72,7 @@ class Start:
         if _is_back(Home(state)) or not has_other_task(Home(state), self.settings):
             return self
         flags = ", ".join(map(flag_of, keys))
-        _say(f"these saved options are not used, because they belong to the former task: {flags}")
+        say(f"these saved options are not used, because they belong to the former task: {flags}")
         return self._without(keys)
 
     def _without(self, keys: Iterable[str]) -> Start:
@@ -95,34 +94,29 @@ class Start:
 
     def send_answer(self) -> None:
         """Give these flags to the running node. Raises StateError."""
-        import trio
-
-        from gossipfl.runtime.status_socket import ask
-
         pairs = {key: getattr(self.settings, key) for key in ANSWER_KEYS if key in self.flags}
-        socket = Home(self.settings.state).status_socket
-        reply = trio.run(partial(ask, socket, "answer", pairs=json.dumps(pairs)))
+        reply = ask_node(self.settings.state, "answer", pairs=json.dumps(pairs))
         if reply.get("restarts"):
-            _say("the running node starts again with them")
+            say("the running node starts again with them")
         else:
-            _say("restart the running node, so that it takes them")
+            say("restart the running node, so that it takes them")
 
     def save(self, events: str | None) -> None:
         """Write the files, and name each flag that a later start will lack."""
         state = self.settings.state
         saved = with_flags(self.saved, self.flags)
         path = write_saved(state, evolve(saved, events=events))
-        _say(f"saved the settings in {path}, for `gossipfl node{state_flag(state)}`")
+        say(f"saved the settings in {path}, for `gossipfl node{state_flag(state)}`")
         for key in saved.secrets:
             if key in self.flags:
-                _say(f"{flag_of(key)} can hold a secret, so it is in the private file {SECRETS}")
+                say(f"{flag_of(key)} can hold a secret, so it is in the private file {SECRETS}")
         if self.flags.get("allow_downgrade"):
-            _say("--allow-downgrade is not saved, because it is consent to one move")
+            say("--allow-downgrade is not saved, because it is consent to one move")
         if self.flags.get("unused_rows"):
-            _say("--unused-rows is not saved, because this start uses the rows")
+            say("--unused-rows is not saved, because this start uses the rows")
         for key in MODULES:
             if ":" in self.flags.get(key, ""):
-                _say(f"unless the module of {flag_of(key)} is installed, start in {Path.cwd()}")
+                say(f"unless the module of {flag_of(key)} is installed, start in {Path.cwd()}")
 
 
 def read_start(config: Path | None, flags: dict[str, Any]) -> Start:
@@ -148,14 +142,14 @@ def read_start(config: Path | None, flags: dict[str, Any]) -> Start:
         saved = evolve(saved, config_folder=Path.cwd() if has_relative_paths else None)
     config = config or saved.config
     if path:
-        _say(f"reads the settings in {path}" + (f" and {config}" if config else ""))
+        say(f"reads the settings in {path}" + (f" and {config}" if config else ""))
         warn_of_replaced(path, {key: with_absolute_paths(key, given[key]) for key in given})
     table = _read_config(config)
     secrets = tuple(key for key in saved.secrets if key in saved.values or key not in table)
     saved = evolve(saved, config=config, secrets=secrets)
     for key in secrets:
         if key not in saved.values:
-            _say(
+            say(
                 f"warning: the value of {flag_of(key)} is not saved. Give it once more, with "
                 f"--save. To do without it, remove {key} from {NAME}"
             )
@@ -191,7 +185,3 @@ def _has_other_operator(state: Path) -> bool:
 
     home = Home(state)
     return home.admission.exists() and own_operator(home) is None
-
-
-def _say(sentence: str) -> None:
-    click.echo(f"gossipfl: {sentence}", err=True)

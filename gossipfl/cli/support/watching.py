@@ -50,24 +50,22 @@ def with_contacts(config: "NodeConfig", operator: "Operator | None") -> "NodeCon
     return evolve(config, peer=tuple(dict.fromkeys((*config.peer, *contacts))))
 
 
-def ask_node(state: Path, what: str, starts: str = "node", **more: Any) -> dict[str, Any]:
+def ask_node(
+    state: Path, what: str, starts: str = "node", *, works: bool = False, **more: Any
+) -> dict[str, Any]:
     """The answer of the program with this state directory. Raises StateError if none runs."""
     import trio
 
     from gossipfl.runtime.state.home import Home
     from gossipfl.runtime.status_socket import ask
 
-    return trio.run(partial(ask, Home(expand(state)).status_socket, what, starts, **more))
+    return trio.run(partial(ask, Home(expand(state)).status_socket, what, starts, works, **more))
 
 
-def ask_viewer(state: Path, what: str, **arguments: str) -> dict[str, Any] | None:
+def ask_viewer(state: Path, what: str, **arguments: Any) -> dict[str, Any] | None:
     """The answer of a viewer with this state directory, or None if none runs."""
-    import trio
-
-    from gossipfl.runtime.status_socket import ask
-
     try:
-        return trio.run(partial(ask, expand(state) / "status.sock", what, **arguments))
+        return ask_node(state, what, **arguments)
     except StateError:
         return None
 
