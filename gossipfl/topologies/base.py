@@ -1,23 +1,9 @@
 """The interface of all topologies: member ids and an epoch in, weighted neighbours out."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
 
-from attrs import frozen
-
-from gossipfl.errors import LocalProtocolError
 from gossipfl.topologies.links import Adjacency
 from gossipfl.topologies.weights import Rows, metropolis_hastings
-
-
-@frozen
-class Neighbour:
-    """A peer whose model this node averages into its own.
-    weight: the peer's entry in this node's row of the mixing matrix.
-    """
-
-    id: str
-    weight: float
 
 
 class Topology(ABC):
@@ -54,16 +40,6 @@ class Topology(ABC):
         """
         return metropolis_hastings(self.adjacency(members, epoch))
 
-    def neighbours(self, ids: Sequence[str], own: str, epoch: int) -> tuple[Neighbour, ...]:
-        """The neighbours of the member `own`, with their weights, in id order.
-
-        ids: all live members in any order, including `own`.
-        Raises LocalProtocolError if `own` is not among the ids.
-        """
-        members = members_of(ids, own)
-        row = self.rows(members, epoch)[members.index(own)]
-        return tuple(Neighbour(members[j], weight) for j, weight in row.items())
-
 
 class Weighted(Topology):
     """A topology that defines its own weights. Its adjacency follows from them."""
@@ -75,14 +51,3 @@ class Weighted(Topology):
     def adjacency(self, members: tuple[str, ...], epoch: int) -> Adjacency:
         """All pairs that have a weight."""
         return [list(row) for row in self.rows(members, epoch)]
-
-
-def members_of(ids: Sequence[str], own: str) -> tuple[str, ...]:
-    """The ids, sorted and without duplicates.
-
-    Raises LocalProtocolError if `own` is not among them.
-    """
-    members = tuple(sorted(frozenset(ids)))
-    if own not in members:
-        raise LocalProtocolError(f"{own} is not among the member ids, so it has no neighbours")
-    return members

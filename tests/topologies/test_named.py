@@ -6,7 +6,7 @@ from gossipfl.data.readers.edge_file import read_topology
 from gossipfl.errors import ConfigError
 from gossipfl.topologies.clusters import Clusters
 from gossipfl.topologies.erdos_renyi import ErdosRenyi
-from gossipfl.topologies.named import KINDS, USAGE, parse_topology
+from gossipfl.topologies.named import KINDS, parse_topology
 from gossipfl.topologies.random_regular import RandomRegular
 from gossipfl.topologies.small_world import SmallWorld
 from gossipfl.topologies.tree import Tree
@@ -24,8 +24,8 @@ def test_the_last_arguments_can_be_omitted() -> None:
 
 @pytest.mark.parametrize("name", KINDS)
 def test_every_topology_works_without_arguments(name: str) -> None:
-    ids = [str(i) for i in range(9)]
-    assert all(parse_topology(name).neighbours(ids, own, 2) is not None for own in ids)
+    ids = tuple(str(i) for i in range(9))
+    assert len(parse_topology(name).rows(ids, 2)) == len(ids)
 
 
 @pytest.mark.parametrize(
@@ -57,6 +57,5 @@ def test_error_messages_name_cause_and_remedy(text: str, lesson: str) -> None:
 
 
 def test_usage_nests_optional_arguments() -> None:
-    assert "small-world[:DEGREE[:REWIRED]]" in USAGE
-    assert "ring" in USAGE
-    assert "edges:FILE" in USAGE
+    assert KINDS["small-world"].usage("small-world") == "small-world[:DEGREE[:REWIRED]]"
+    assert KINDS["ring"].usage("ring") == "ring"

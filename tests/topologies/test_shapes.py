@@ -104,7 +104,7 @@ def test_bridges_between_clusters() -> None:
 
 def test_one_peer_uses_each_power_of_two_in_turn() -> None:
     topology, ids = parse_topology("one-peer"), names(20)
-    taken = [[int(n.id) for n in topology.neighbours(ids, "000", epoch)] for epoch in range(6)]
+    taken = [list(topology.rows(tuple(ids), epoch)[0]) for epoch in range(6)]
     assert taken == [[19], [18], [16], [12], [4], [19]]
 
 

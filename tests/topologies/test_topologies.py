@@ -1,13 +1,10 @@
 """Properties of every topology with any ids, which let all nodes compute the same graph."""
 
-import random
-
 import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gossipfl.errors import LocalProtocolError
 from gossipfl.topologies.links import both_ways, goes_both_ways, listeners
 from gossipfl.topologies.named import parse_topology
 from gossipfl.topologies.random_regular import RandomRegular
@@ -84,32 +81,12 @@ def test_a_schedule_repeats_after_its_period(name: str, size: int, epoch: int) -
 
 @pytest.mark.parametrize("name", ALL)
 @few
-@given(ids=ids_sets, epoch=epochs, shuffle=st.randoms(use_true_random=False))
-def test_the_order_of_the_ids_does_not_change_the_graph(
-    name: str, ids: list[str], epoch: int, shuffle: random.Random
-) -> None:
-    topology = parse_topology(name)
-    other = [*ids, ids[-1]]
-    shuffle.shuffle(other)
-    assert topology.neighbours(ids, ids[0], epoch) == topology.neighbours(other, ids[0], epoch)
-
-
-@pytest.mark.parametrize("name", ALL)
-def test_neighbours_are_the_own_row_in_id_order(name: str) -> None:
-    topology, ids = parse_topology(name), names(16)
-    for i, own in enumerate(ids):
-        found = {n.id: n.weight for n in topology.neighbours(ids, own, 1)}
-        assert list(found) == sorted(set(found) - {own})
-        assert list(found.values()) == list(topology.rows(tuple(ids), 1)[i].values())
-
-
-@pytest.mark.parametrize("name", ALL)
-@few
 @given(size=st.integers(1, 40), epoch=epochs)
 def test_rows_and_adjacency_agree(name: str, size: int, epoch: int) -> None:
     topology, ids = parse_topology(name), tuple(names(size))
     adjacency = topology.adjacency(ids, epoch)
     assert [list(row) for row in topology.rows(ids, epoch)] == [list(row) for row in adjacency]
+    assert all(list(row) == sorted({*row} - {i}) for i, row in enumerate(adjacency))
     assert goes_both_ways(adjacency) or name in ONE_WAY
     turned = listeners(adjacency)
     assert listeners(turned) == [list(row) for row in adjacency]
@@ -118,13 +95,7 @@ def test_rows_and_adjacency_agree(name: str, size: int, epoch: int) -> None:
 
 @pytest.mark.parametrize("name", ALL)
 def test_a_single_member_has_no_neighbours(name: str) -> None:
-    assert parse_topology(name).neighbours(["me"], "me", 0) == ()
-
-
-@pytest.mark.parametrize("name", ALL)
-def test_own_id_must_be_a_member(name: str) -> None:
-    with pytest.raises(LocalProtocolError, match="not among"):
-        parse_topology(name).neighbours(["a", "b"], "c", 0)
+    assert [list(row) for row in parse_topology(name).rows(("me",), 0)] == [[]]
 
 
 def test_islands_are_joined_in_the_second_epoch() -> None:
@@ -169,9 +140,9 @@ def test_random_graphs_are_the_same_in_every_release(name: str) -> None:
     """Nodes of different releases must compute the same graph, so its construction can never
     change.
     """
-    ids = list("abcdefgh")
+    ids = tuple("abcdefgh")
     topology = parse_topology(name, seed=5)
-    drawn = ["".join(n.id for n in topology.neighbours(ids, own, 9)) for own in ids]
+    drawn = ["".join(ids[j] for j in row) for row in topology.rows(ids, 9)]
     assert " ".join(row or "-" for row in drawn) == FROZEN[name]
 
 

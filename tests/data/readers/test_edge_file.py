@@ -58,7 +58,8 @@ def test_all_file_formats_give_the_same_graph(tmp_path: Path, name: str, content
     graph = read_edges(written(tmp_path, name, content))
     assert graph.edges == HOUSE
     assert graph.ids == ("attic", "cellar", "kitchen")
-    assert [n.id for n in graph.neighbours(graph.ids, "kitchen", 0)] == ["attic", "cellar"]
+    near = graph.adjacency(graph.ids, 0)[graph.ids.index("kitchen")]
+    assert [graph.ids[j] for j in near] == ["attic", "cellar"]
 
 
 def test_ids_that_are_whole_numbers_sort_as_numbers(tmp_path: Path) -> None:
@@ -155,4 +156,4 @@ def test_a_connected_edge_list_stays_connected_without_some_members(edges, gone:
 
 def test_members_without_edges_have_no_links() -> None:
     graph = EdgeList([("a", "b")])
-    assert graph.neighbours(["a", "b", "c"], "c", 0) == ()
+    assert not graph.adjacency(("a", "b", "c"), 0)[2]
