@@ -13,7 +13,7 @@ from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table
-from gossipfl.tasks.forecasting.examples import make_pairs
+from gossipfl.tasks.forecasting.examples import make_pairs_once
 from gossipfl.tasks.forecasting.outlook import history_s
 from gossipfl.tasks.forecasting.readings import timeline_series
 from gossipfl.tasks.forecasting.series import Series
@@ -41,7 +41,7 @@ class ForecastBuilder(ExampleBuilder):
         table = timeline.table
         check_columns(table, schema, given, needs_target=True)
         series = timeline_series(timeline, schema, given)
-        slots, inputs, targets = make_pairs(series, schema, table.source, first_row)
+        slots, inputs, targets = make_pairs_once(series, schema, table.source, first_row)
         notes = [note for note in dict.fromkeys(series.notes) if note not in table.notes]
         starts = np.zeros(1, np.int64)
         rows = table.take(series.rows)

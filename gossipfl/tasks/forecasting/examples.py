@@ -1,5 +1,6 @@
 """Makes training examples for multi-step forecasts, from rows in the order of time."""
 
+import hashlib
 from typing import Final
 
 import numpy as np
@@ -26,6 +27,29 @@ LEADS: Final = 4
 ERROR_MAX: Final = 10.0
 # Days of readings from which a model can learn by itself.
 DAYS_MIN: Final = 10
+
+
+# The examples of the last whole series, by its hash, until the next call.
+_last: dict[bytes, tuple[IndexArray, Float32Array, Float32Array]] = {}
+
+
+def make_pairs_once(
+    series: Series, schema: Schema, source: str, first_row: int
+) -> tuple[IndexArray, Float32Array, Float32Array]:
+    """`make_pairs`. Training gets the examples of the proposal, which take most of its time."""
+    if first_row:
+        _last.clear()
+        return make_pairs(series, schema, source, first_row)
+    settings = series.first, series.step_s, len(series), schema.ahead, is_blended(schema)
+    content = repr(settings).encode() + series.values.tobytes() + series.known.tobytes()
+    key = hashlib.blake2b(content).digest()
+    kept = _last.pop(key, None)
+    _last.clear()
+    if kept is not None:
+        return kept
+    slots, inputs, targets = make_pairs(series, schema, source)
+    _last[key] = slots.copy(), inputs.copy(), targets.copy()
+    return slots, inputs, targets
 
 
 def make_pairs(

@@ -1,6 +1,7 @@
 """Forecasts of the next hours: regular series, the usual day, and examples."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -13,6 +14,7 @@ from gossipfl.data.store import ends
 from gossipfl.data.store.examples import GrowingFile
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.sources.source import Source
+from gossipfl.tasks.forecasting import examples
 from gossipfl.tasks.forecasting.builder import read_series
 from gossipfl.tasks.forecasting.outlook import look_ahead, usable_origins
 from gossipfl.tasks.forecasting.predictor import read_recent_series
@@ -189,3 +191,20 @@ def test_the_first_row_of_a_recording_is_too_few(tmp_path: Path, minute: str) ->
     day.write_text(f"time,power\n2026-02-01 {minute},40.5\n")
     with pytest.raises(TooFewRows):
         read(day, schema=schema)
+
+
+def test_training_gets_a_copy_of_the_examples_of_the_proposal(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = write(tmp_path / "a.csv", 12 * 24)
+    counted = Mock(wraps=examples.make_pairs)
+    monkeypatch.setattr(examples, "make_pairs", counted)
+    monkeypatch.setattr(examples, "_last", {})
+    schema = schema_of(path)
+    found = read(path, schema=schema)
+    assert counted.call_count == 1
+    read(write(tmp_path / "b.csv", 13 * 24), schema=schema)
+    expected = read(path, schema=schema)
+    assert counted.call_count == 3
+    np.testing.assert_array_equal(found.features, expected.features)
+    np.testing.assert_array_equal(found.targets, expected.targets)
