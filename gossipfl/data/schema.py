@@ -14,7 +14,7 @@ from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds
 from gossipfl.data.recipe import FORECAST_INPUTS, ColumnRule, Grid
-from gossipfl.data.signals.extractor import FeatureExtractor
+from gossipfl.data.signals.extractor import FeatureExtractor, as_pairs
 from gossipfl.data.transforms.chip_forecast import INPUTS as CHIP_INPUTS
 from gossipfl.data.transforms.chip_forecast import ChipForecast
 from gossipfl.data.transforms.picture_inputs import PictureInputs
@@ -30,10 +30,6 @@ Anomalies = Literal["", "levels", "changes"]
 
 def _columns(columns: Iterable[str] | int) -> tuple[str, ...] | int:
     return columns if isinstance(columns, int) else tuple(columns)
-
-
-def _pairs(scale: Iterable[Iterable[float]]) -> tuple[tuple[float, float], ...]:
-    return tuple((float(mean), float(deviation)) for mean, deviation in scale)
 
 
 def _knots(knots: Iterable[Iterable[int]]) -> Knots:
@@ -109,8 +105,8 @@ class Schema:
     dimensions: tuple[int, ...] = attrs.field(default=(), converter=tuple[int, ...])
     recipe: tuple[ColumnRule, ...] = attrs.field(default=(), converter=tuple[ColumnRule, ...])
     grid: Grid | None = None
-    target_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=_pairs)
-    input_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=_pairs)
+    target_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=as_pairs)
+    input_scale: tuple[tuple[float, float], ...] = attrs.field(default=(), converter=as_pairs)
     independent: bool = False
     target_units: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
     step_s: float = 0.0

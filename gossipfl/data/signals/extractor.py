@@ -33,7 +33,7 @@ SAMPLED: Final = 32
 SOFTNESS: Final = 0.1
 
 
-def _pairs(scale: Iterable[Iterable[float]]) -> tuple[tuple[float, float], ...]:
+def as_pairs(scale: Iterable[Iterable[float]]) -> tuple[tuple[float, float], ...]:
     return tuple((float(mean), float(deviation)) for mean, deviation in scale)
 
 
@@ -49,7 +49,7 @@ class FeatureExtractor:
 
     form: Form
     rows: int
-    scale: tuple[tuple[float, float], ...] = attrs.field(converter=_pairs)
+    scale: tuple[tuple[float, float], ...] = attrs.field(converter=as_pairs)
     limits: bytes = attrs.field(default=b"", repr=False)
 
     def __attrs_post_init__(self) -> None:

@@ -14,6 +14,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.files import read_present, write_private
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
+from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.quality.sizes import widened
 from gossipfl.data.readers.typed.lists import ListRows
@@ -224,15 +225,7 @@ def _choose_prediction(lessons: Sequence[Result]) -> str | None:
     texts = [cell for lesson in lessons if isinstance(cell := lesson.values[0], str)]
     if not texts:
         return "value"
-    return None if sum(map(_is_number, texts)) >= NUMBERS_SHARE * len(texts) else "class"
-
-
-def _is_number(text: str) -> bool:
-    try:
-        float(text)
-    except ValueError:
-        return False
-    return True
+    return None if sum(map(is_plain, texts)) >= NUMBERS_SHARE * len(texts) else "class"
 
 
 def _with_even_knots(manifest: Manifest) -> Manifest:
