@@ -65,7 +65,7 @@ class WeightSearch:
         named = {name: np.array(array) for name, array in made.items()}  # the app keeps its own
         if not any(array.dtype.kind == "f" and array.size for array in named.values()):
             raise ConfigError(f"the app's model has no float array. {ONLY_ARRAYS}")
-        specs = describe(named, kept=True)
+        specs = describe(named)
         fixed = guarded("making of arrays", marked_frozen, named, modules)
         layout = ArrayLayout(specs)
         if not fixed and self.arrays is None and layout.size > PARAMETERS_MAX:

@@ -32,6 +32,7 @@ class ArraySpec:
     """Name, shape, dtype and initial values of one array.
 
     fill, limit: initial entries are uniform in fill +- limit. With a limit of 0 they are constant.
+        They serve agreements without a start, whose nodes draw the values from their random seed.
     is_frozen: training never changes it, so it always has the values of the cluster's start.
     Raises ConfigError for a value outside its range.
     """
@@ -81,16 +82,9 @@ class ArraySpec:
         return self.dtype in SHARED and not (self.is_statistic or self.is_frozen)
 
 
-def describe(named: Mapping[str, object], *, kept: bool = False) -> tuple[ArraySpec, ...]:
-    """Describes the arrays of a new model. Raises ConfigError.
-
-    kept: whether nodes begin with these arrays, not with random ones that are like them.
-
-    The vector is too long for the signed agreement. So an array is described by
-    its constant, or by its mean and spread. Each node generates the same initial values from the
-    cluster's random seed.
-    """
-    return tuple(_describe(name, np.asarray(array), kept) for name, array in named.items())
+def describe(named: Mapping[str, object]) -> tuple[ArraySpec, ...]:
+    """Describes the arrays with which the nodes of a new model begin. Raises ConfigError."""
+    return tuple(_describe(name, np.asarray(array)) for name, array in named.items())
 
 
 def freeze(specs: Iterable[ArraySpec], names: Collection[str]) -> tuple[ArraySpec, ...]:
@@ -100,7 +94,7 @@ def freeze(specs: Iterable[ArraySpec], names: Collection[str]) -> tuple[ArraySpe
 
 def start_of(named: Mapping[str, object], specs: Sequence[ArraySpec] = ()) -> Start:
     """The start of a cluster whose join files have these arrays. Raises ConfigError."""
-    vector, beside = _divide(named, specs or describe(named, kept=True))
+    vector, beside = _divide(named, specs or describe(named))
     return Start.of(vector, [array.tobytes() for array in beside])
 
 
@@ -118,7 +112,7 @@ def _divide(named: Mapping[str, object], specs: Sequence[ArraySpec]) -> tuple[Ve
     return vector, [np.asarray(array, spec.dtype) for spec, array in pairs if not spec.shared]
 
 
-def _describe(name: str, array: Array, kept: bool) -> ArraySpec:
+def _describe(name: str, array: Array) -> ArraySpec:
     spec = ArraySpec(name=name, shape=array.shape, dtype=array.dtype.name)
     with np.errstate(over="ignore"):
         fits = bool(np.isfinite(array.astype(np.float32, copy=False)).all())
@@ -127,15 +121,7 @@ def _describe(name: str, array: Array, kept: bool) -> ArraySpec:
             f"{name}: an entry is not a finite float32 number; if it is a mask of PyTorch, "
             "register it with persistent=False"
         )
-    if kept:
-        return spec
-    exact = array.astype(np.float64)
-    constant = float(exact.max()) == float(exact.min())
-    if not constant and spec.dtype in COUNTED:
-        raise ConfigError(f"{name}: whole numbers that differ cannot start alike on every node")
-    limit = 0.0 if constant else math.sqrt(3.0) * float(exact.std())
-    fill = float(exact.flat[0]) if constant else float(exact.mean())
-    return evolve(spec, fill=float(np.float32(fill)), limit=float(np.float32(limit)))
+    return spec
 
 
 class ArrayLayout:

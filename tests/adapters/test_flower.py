@@ -4,12 +4,13 @@ import numpy as np
 import pytest
 
 from gossipfl.adapters.context import NodeContext
-from gossipfl.cluster.arrays import ArrayLayout, describe
+from gossipfl.cluster.arrays import ArrayLayout
 from gossipfl.errors import ConfigError, TrainingFailed
+from tests.adapters.found_arrays import describe_by_spread
 
 CONTEXT = NodeContext(7, {"partition-id": 3}, {"lr": 0.5})
 ARRAYS = {"w": np.ones((2, 3), "f4"), "b": np.zeros(2, "f8")}
-LAYOUT = ArrayLayout(describe(ARRAYS))
+LAYOUT = ArrayLayout(describe_by_spread(ARRAYS))
 
 
 def arrays() -> list:
@@ -121,7 +122,7 @@ def test_apps_with_a_client_fn_are_trained_and_evaluated(flwr):
     app = ClientApp(client_fn=lambda context: Client().to_client())
     start = model(app, ArrayLayout([])).initial_arrays()
     assert [array.dtype.name for array in start.values()] == ["float32", "float64"]
-    adapter = model(app, ArrayLayout(describe(start)))
+    adapter = model(app, ArrayLayout(describe_by_spread(start)))
     trained = adapter.train(list(start.values()))
     assert (trained.samples, trained.loss) == (9, 0.25)
     np.testing.assert_array_equal(trained.arrays[0], ARRAYS["w"] + 1)

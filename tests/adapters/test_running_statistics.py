@@ -14,6 +14,7 @@ from gossipfl.adapters.running_statistics import (
 from gossipfl.cluster.arrays import ArrayLayout, describe
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.learning.learner import Evaluation
+from tests.adapters.found_arrays import describe_by_spread
 
 RNG = np.random.default_rng(0)
 KERNEL, BIAS = RNG.normal(size=(3, 5)).astype("f4"), np.zeros(5, "f4")
@@ -107,7 +108,7 @@ class RecordingApp:
     ids=["torch", "keras", "names of Keras"],
 )
 def test_older_clusters_share_statistics_but_apps_receive_their_own(named):
-    specs = describe(named)
+    specs = describe_by_spread(named)
     manifest = ForeignManifest(cluster="lab", framework="numpy-client", arrays=specs)
     assert manifest.parameters == sum(a.size for a in named.values() if a.dtype.kind == "f")
     place = len(named) - 1 if "w" in named else 5
@@ -123,7 +124,7 @@ def test_older_clusters_share_statistics_but_apps_receive_their_own(named):
 
 
 def test_an_evaluation_gets_the_mean_with_the_neighbours_and_training_the_own_statistics():
-    specs = describe({"w": KERNEL, "norm/beta": ZEROS, "norm/moving_variance": ONES})
+    specs = describe_by_spread({"w": KERNEL, "norm/beta": ZEROS, "norm/moving_variance": ONES})
     manifest = ForeignManifest(cluster="lab", framework="numpy-client", arrays=specs)
     app = RecordingApp(2)
     learner = ForeignLearner(manifest.layout, app, corrected=True)

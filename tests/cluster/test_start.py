@@ -79,7 +79,7 @@ def test_apps_begin_with_their_arrays() -> None:
     agreed = ForeignManifest(
         cluster="lab",
         framework="torch",
-        arrays=describe(arrays, kept=True),
+        arrays=describe(arrays),
         start=start_of(arrays),
     )
     (*found,) = agreed.layout.join(agreed.initial(), agreed.layout.local())
