@@ -23,27 +23,50 @@ from hypothesis.internal.conjecture import providers
 SEED: Final = int(os.environ.get("GOSSIPFL_TEST_SEED", "0"))
 system_bytes: Final = os.urandom
 """For names that must differ between two runs on one machine at the same time."""
-_generators = [random.Random(SEED)]
+# These only pass the system's bytes on.
+_PLUMBING: Final = "random", "secrets"
+
+
+class _Streams:
+    """A generator for each function that draws, so that one draw more shifts no other's bytes.
+
+    Otherwise the random name of a temporary file would change all later keys and samples.
+    """
+
+    def __init__(self, seed: str) -> None:
+        self._seed = seed
+        self._generators: dict[str, random.Random] = {}
+
+    def draw(self, function: str, size: int) -> bytes:
+        if function not in self._generators:
+            self._generators[function] = random.Random(f"{self._seed} {function}")
+        return self._generators[function].randbytes(size)
+
+
+_streams = [_Streams(str(SEED))]
 
 
 def _seeded_bytes(size: int) -> bytes:
-    return _generators[-1].randbytes(size)
+    caller = sys._getframe(1)
+    while caller.f_globals.get("__name__") in _PLUMBING:
+        caller = caller.f_back
+    return _streams[-1].draw(caller.f_code.co_qualname, size)
 
 
 @contextmanager
 def seeded(name: str) -> Iterator[None]:
     """The system's random bytes follow from this name within the context."""
-    _generators.append(random.Random(f"{SEED} {name}"))
+    _streams.append(_Streams(f"{SEED} {name}"))
     try:
         yield
     finally:
-        _generators.pop()
+        _streams.pop()
 
 
 # At once, before modules of the product import these functions by name. `secrets` and NumPy use the
 # one in `random`.
 os.urandom = random._urandom = nacl.bindings.randombytes = _seeded_bytes
-os.register_at_fork(after_in_child=lambda: _generators.append(random.Random(system_bytes(32))))
+os.register_at_fork(after_in_child=lambda: _streams.append(_Streams(system_bytes(32).hex())))
 
 
 def pytest_sessionstart() -> None:

@@ -13,6 +13,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from gossipfl.common.files import write_private
 from gossipfl.protocol.security.identity import DeviceKey
 from tests import chance
 
@@ -38,6 +39,15 @@ def test_the_systems_randomness_follows_from_a_name(draw):
 
     assert drawn("one") == drawn("one")
     assert len({*drawn("one"), *drawn("other")}) == 4
+
+
+@pytest.mark.parametrize("draw", SOURCES.values(), ids=SOURCES)
+def test_writing_a_file_shifts_no_other_random_number(draw, tmp_path):
+    with chance.seeded("one"):
+        without = draw()
+    with chance.seeded("one"):
+        write_private(tmp_path / "file", b"")
+        assert draw() == without
 
 
 def test_each_test_begins_with_seeded_generators(request):

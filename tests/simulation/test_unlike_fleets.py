@@ -33,6 +33,9 @@ PLAIN_FLEETS = 6
 BOOSTER_FLEETS = range(PLAIN_FLEETS, PLAIN_FLEETS + len(BOOSTERS))
 # A device's error may be this many times that alone, or that which `compare` has promised.
 FACTOR = 1.3
+# For classes, the head's noise blurs sharp borders, which can cost this share of the rows.
+# docs/design/learning.md describes that limit.
+BLURRED = 0.05
 # `compare` tests on 100 rows, whose errors differ by chance: by this factor, or this share of rows.
 CHANCE = 1.2
 CHANCE_OF_CLASSES = 0.08
@@ -40,6 +43,8 @@ CHANCE_OF_CLASSES = 0.08
 JOINING_S = 15
 LOOKING_S = 40
 LEARNING_S = 150
+# An answer can raise a further question, because the columns that it pairs are then compared.
+LOOKS = 3
 
 
 @pytest.fixture
@@ -95,13 +100,16 @@ def begin(cluster: Drafted, way: str, first: Device, target: str) -> None:
 
 
 async def grow(cluster: Drafted, devices: list[Device], rng: np.random.Generator) -> None:
-    """The devices join one after the other, and their owner gives each proposed answer once."""
+    """The devices join one after the other, and their owner gives the proposed answers."""
     for device in devices[1:]:
         await trio.sleep(rng.uniform(0, JOINING_S))
         cluster.start(cluster.admit(device.name, data=device.write(cluster.folder)))
-    await trio.sleep(LOOKING_S)
-    for machine in cluster.machines:
-        if flags := proposal(machine):
+    for _ in range(LOOKS):
+        await trio.sleep(LOOKING_S)
+        asking = [(x, flags) for x in cluster.machines if (flags := proposal(x))]
+        if not asking:
+            break
+        for machine, flags in asking:
             print(machine.name, *problems(machine))
             await answer(cluster, machine, flags)
     await trio.sleep(LEARNING_S)
@@ -128,10 +136,12 @@ async def test_each_device_is_as_good_as_alone_and_as_promised(cluster, autojump
 
     found = []
     for device, machine, model in zip(devices, cluster.machines, models, strict=True):
-        later = device.write(cluster.folder, 1000, "-later")
+        later = device.write(cluster.folder, 5000, "-later")
         error, deviation = judge(model, later, machine.config.format)
         found.append(error)
-        assert error / deviation <= FACTOR * error_alone(device, cluster.folder, later), device.name
+        alone = error_alone(device, cluster.folder, later)
+        allowed = alone + BLURRED if target == "state" else FACTOR * alone
+        assert error / deviation <= allowed, device.name
 
     promises = promised(cluster.machines, named)
     for device, error in zip(devices, found, strict=True):
