@@ -146,7 +146,7 @@ def is_overlong(line: bytes) -> bool:
     """Whether a `Framer` has cut this line of text."""
     if len(line) <= LINE_BYTES_MAX:
         return False
-    return decode(line.decode(errors="ignore").encode()) is not None
+    return bool(decode(line.decode(errors="ignore").encode()))
 
 
 def decode(line: bytes) -> str | None:
