@@ -2,6 +2,8 @@
 
 The nodes run in virtual time, with the system's randomness. Each key stream is recorded where it is
 made, with the seat that uses it and the numbers that it covers.
+
+Clusters are steady where faults have to hit many sums.
 """
 
 import os
