@@ -70,6 +70,7 @@ async def test_twenty_epochs_reach_the_loss_of_fedavg_with_far_fewer_bytes(
     assert sent < 0.25 * 20 * 2 * 4 * LAW.size
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("epochs_s", [(10, 1, 1, 1), (10, 10, 10, 1)], ids=["one", "most"])
 async def test_slow_devices_teach_their_rows_and_delay_no_other(autojump_clock, tmp_path, epochs_s):
     async with make_cluster(tmp_path, epochs_s, skewed=True).open() as cluster:
@@ -79,6 +80,7 @@ async def test_slow_devices_teach_their_rows_and_delay_no_other(autojump_clock, 
         assert cluster.devices[3].status()["rounds"] > 50
 
 
+@pytest.mark.long
 async def test_equal_devices_fall_into_step_and_then_lose_no_time(autojump_clock, tmp_path):
     async with make_cluster(tmp_path, (20, 20, 20, 20)).open() as cluster:
         for device in cluster.devices:
@@ -154,6 +156,7 @@ async def test_weights_that_exchanges_cannot_carry_are_reported(autojump_clock, 
         assert "--scheme plain" in cluster.devices[0].status()["trouble"]
 
 
+@pytest.mark.long
 async def test_a_lost_part_of_the_control_variate_leaves_no_drift(autojump_clock, tmp_path):
     async with make_cluster(tmp_path).open() as cluster:
         await cluster.start()
@@ -203,6 +206,7 @@ async def test_a_new_node_takes_over_the_model_and_does_not_set_it_back(autojump
         assert worst_loss([new]) < 1.1 * before
 
 
+@pytest.mark.long
 async def test_a_cluster_that_diverges_says_so_and_keeps_its_best_model(autojump_clock, tmp_path):
     async with make_cluster(tmp_path).open() as cluster:
         first = cluster.devices[0]

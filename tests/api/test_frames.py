@@ -88,6 +88,7 @@ def test_a_replay_asks_for_files(plants):
         gossipfl.replay(plants)
 
 
+@pytest.mark.long
 def test_a_comparison_finds_the_devices_in_a_column(plants):
     gains = gossipfl.compare_devices(
         plants, group="plant", target="light", predict="value", rounds=1

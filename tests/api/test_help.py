@@ -75,6 +75,7 @@ def test_errors_have_public_names(tmp_path):
     assert issubclass(gossipfl.DataError, gossipfl.GossipFLError)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", sorted({*OPTIONS, *CLASSES}))
 def test_the_example_runs(name, rooms, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -411,6 +411,7 @@ def test_a_running_service_is_named(refused, home):
     assert home.admission.exists()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("action", [leave, erase])
 def test_a_repeated_command_completes_an_interrupted_one(tmp_path, action):
     step = 0

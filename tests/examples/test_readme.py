@@ -21,7 +21,7 @@ RUN_ELSEWHERE = {
         "tests/cli/test_demo.py": '"scripts/demo"',
         "tests/loopback/test_wearables.py": '"demo"',
     },
-    "./scripts/test": {"scripts/ci/steps.py": '"scripts/test"'},
+    "./scripts/test": {".ci/run": "scripts/ci/newcomer", "scripts/ci/newcomer": "./scripts/test"},
 }
 
 

@@ -72,6 +72,7 @@ def test_outliers_do_not_show_and_each_version_has_other_weights(make, rng):
     assert np.abs(first - second)[2::2].max() > 0.02
 
 
+@pytest.mark.long
 @in_both_languages
 def test_wide_samples_are_described_in_several_messages(language, request, tmp_path, rng):
     centres = rng.normal(size=(3, 64))

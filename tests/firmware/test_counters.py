@@ -113,6 +113,7 @@ def test_power_cuts_while_a_slot_is_repaired_repeat_no_counter(make: Make, strid
         assert found == sorted(set(found))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("parameters", [40, 200], ids=["larger", "smaller"])
 def test_firmware_with_other_slots_keeps_key_and_counter(tmp_path_factory, parameters) -> None:
     """The checkpoint of the large model does not fit into a small slot."""

@@ -57,6 +57,7 @@ def test_steps_equal_the_reference_to_the_bit(
         np.testing.assert_array_equal(x.view(np.uint32), expected.view(np.uint32))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("widths", [(5, 3), (64, 32, 10)])
 def test_twenty_steps_are_close_to_training_with_floats(
     integers: Firmware, widths: tuple[int, ...]

@@ -88,6 +88,7 @@ def test_the_examples_are_those_of_the_last_week_without_its_gaps(chip: Chip) ->
     assert chip.score().left_out == 20
 
 
+@pytest.mark.long
 def test_readings_at_any_times_are_interpolated_and_short_gaps_are_bridged(chip: Chip) -> None:
     pauses_ms = np.random.default_rng(1).choice([0, 1, 61_000, 400_000, 3_000_000], 60)
     steps = np.cumsum(np.r_[0, pauses_ms]) / STEP_MS

@@ -68,6 +68,7 @@ def test_samples_that_no_gateway_accepts_are_reported_at_the_start(
     assert "GFL_INPUTS_MAX" in device.log()[0]
 
 
+@pytest.mark.long
 def test_a_device_learns_again_after_a_reading_that_was_no_number(build: Build) -> None:
     """Also with momentum, which would keep the fault."""
     features, classes = np.ones((6, 5), np.float32), np.arange(6) % 3

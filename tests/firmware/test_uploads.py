@@ -64,6 +64,7 @@ def test_a_sample_is_not_sent_again(build: Build) -> None:
     assert len(sent(wire)) == count == 5  # 25 rows of 22 bytes in messages of 128
 
 
+@pytest.mark.long
 def test_samples_before_one_with_a_wrong_class_are_sent(build: Build) -> None:
     device = Device(build(UPLOADS), np.zeros((9, 5), np.float32), [0, 1, 2] * 2 + [3, 1, 2], 1, 3)
     wire = Wire(device, session_for(plan_of(WIDTHS)))

@@ -106,6 +106,7 @@ def test_only_plain_pages_that_this_computer_reaches_are_linked(page, address, i
     assert can_open(page, address) == is_linked
 
 
+@pytest.mark.long
 def test_a_report_has_256_machines_and_one_with_an_alarm_is_never_left_out():
     def read(tasks):
         normal = [MachineReport(name=f"room{number}", tasks=tasks) for number in range(255)]

@@ -78,6 +78,7 @@ def test_random_marks_and_codes_are_dequantised_as_by_the_reference(selection, s
         assert fast == slow
 
 
+@pytest.mark.long
 def test_a_small_example_has_the_expected_codes():
     indices = np.array([0, 2, 3, 30, 31], np.int32)
     values = np.array([1, -3, -0.5, 2, 2], np.float32)

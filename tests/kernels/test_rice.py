@@ -45,6 +45,7 @@ def read(module, data, start, mark_bits, parameter, size, count):
     return (end, indices.tolist(), marks.tolist()) if end >= 0 else -1
 
 
+@pytest.mark.long
 @given(
     supports(),
     st.integers(0, rice_ref.WIDTH_MAX),

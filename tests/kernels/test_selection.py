@@ -72,6 +72,7 @@ def test_entries_below_the_floor_are_not_selected(values, count, floor):
     check(values, min(count, values.size), int(np.float32(floor).view(np.int32)))
 
 
+@pytest.mark.long
 @given(st.integers(0, 2**32 - 1), st.sampled_from(["laplace", "cauchy", "planted", "equal"]))
 @example(0, "planted")
 def test_long_vectors_are_selected_exactly(seed, shape):

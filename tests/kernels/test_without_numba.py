@@ -57,7 +57,7 @@ def test_doctor_reports_missing_numba() -> None:
         "from gossipfl.node.checks.doctor import check_kernels; print(check_kernels())"
     )
     assert "warning" in found
-    assert "NumPy instead of Numba: no llvmlite for this processor" in found
+    assert "NumPy instead of Numba: no numba for this processor" in found
 
 
 @pytest.mark.parametrize("scheme", ["anchored", "plain"])

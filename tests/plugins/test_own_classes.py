@@ -313,6 +313,7 @@ def test_a_rule_never_replaces_a_codec_or_a_protection_in_silence(ideas, scheme)
         simulate(rule="ideas.py:Mean", **more)
 
 
+@pytest.mark.long
 def test_a_file_imports_a_module_beside_it_and_resume_notices_its_change(ideas):
     folder = ideas.with_name("lab")
     folder.mkdir()

@@ -73,6 +73,7 @@ def test_keys_locks_sockets_and_help_work(laptop):
     laptop.python("inside.py")
 
 
+@pytest.mark.long
 def test_it_restores_a_backup_invites_learns_and_revokes(laptop, device, peer, tmp_path):
     second = with_files(Computer(tmp_path / "second"))
     joining = device.run("cluster invite --no-mdns").strip()

@@ -60,6 +60,7 @@ def test_each_cause_has_a_policy():
     assert POLICY.keys() == set(Cause)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", FAULTS)
 async def test_all_commands_and_a_node_agree(tmp_path, monkeypatch, capsys, autojump_clock, fault):
     cells, damage, phrase, left_out, limited = FAULTS[fault]
@@ -175,6 +176,7 @@ def test_a_simulation_loses_no_node_to_the_screen(tmp_path, capsys, nodes, cells
     assert "it trains here only because 3 devices are needed" in capsys.readouterr().err
 
 
+@pytest.mark.long
 async def test_the_node_of_an_older_machine_teaches(tmp_path, monkeypatch, autojump_clock):
     """Its readings hardly tell its wear, of which the first machine has seen little."""
 

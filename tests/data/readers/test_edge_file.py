@@ -108,6 +108,7 @@ def test_error_messages_name_cause_and_remedy(
         read_edges(written(tmp_path, name, content))
 
 
+@pytest.mark.long
 def test_files_above_the_limits_are_refused(tmp_path: Path) -> None:
     long = tmp_path / "long.csv"
     long.write_bytes(b"0,1\n" * (2 << 20) + b"1,2")

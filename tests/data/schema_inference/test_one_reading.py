@@ -100,6 +100,7 @@ def offering_of(config, target, schemas=()):
     return Offering(config, {}, taught=lambda: [(target,)], schemas=lambda: schemas)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", SAMPLES)
 def test_each_sample_file_is_read_in_one_way(tmp_path, name):
     content, target = SAMPLES[name]

@@ -218,6 +218,7 @@ def test_the_kernel_gives_the_answers_of_numpy(model, variant):
     assert variant == "without experience" or any(len(x["outside"]) == 2 for x in replies)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("twin")
 @pytest.mark.parametrize("model", WITH_QUICK_LAYER, indirect=True)
 def test_a_correction_beside_the_model_answers_like_one_within_it(model):

@@ -68,6 +68,7 @@ def test_the_output_begins_with_three_answers_which_the_json_and_the_chart_share
     assert len(picture.findall(".//{*}circle")) == 3
 
 
+@pytest.mark.long
 def test_a_class_that_only_others_had_at_one_date_is_no_lasting_gain(tmp_path):
     first, later = pump(0, 200, (0, 1)), pump(1, 40)
     devices = {
@@ -82,6 +83,7 @@ def test_a_class_that_only_others_had_at_one_date_is_no_lasting_gain(tmp_path):
     assert "new has learnt these cases only from others: jam." in shown.stdout
 
 
+@pytest.mark.long
 def test_a_new_device_gains_from_those_with_a_history(tmp_path):
     def waves(seed):
         rng = np.random.default_rng(seed)
@@ -98,6 +100,7 @@ def test_a_new_device_gains_from_those_with_a_history(tmp_path):
     assert gains.cases["few_rows"]["as_good"] == []
 
 
+@pytest.mark.long
 def test_the_conclusion_names_the_simple_rivals_that_are_as_good(tmp_path):
     lines = {name: readings(ord(name), 200) for name in "ab"}
     gains = compare_devices(write_folder(tmp_path / "lines", lines), target="power", rounds=30)
@@ -139,6 +142,7 @@ def test_a_neighbour_with_random_targets_is_no_gain_over_the_lone_twin(tmp_path)
     assert found["sensor"]["verdict"] != "gain"
 
 
+@pytest.mark.long
 def test_a_protection_gets_a_column_from_three_devices_on(tmp_path):
     folder = write_folder(tmp_path / "pumps", {name: pump(ord(name), 80) for name in "abc"})
     shown = compare(folder, *STATE, "--secure-aggregation")
@@ -149,6 +153,7 @@ def test_a_protection_gets_a_column_from_three_devices_on(tmp_path):
     assert all(device["protected"] is not None for device in gains.devices)
 
 
+@pytest.mark.long
 def test_a_folder_and_a_file_with_a_column_give_the_same_result(tmp_path):
     devices = {"007": pump(0, 40), "8": pump(1, 60)}
     by_file = devices_of(write_folder(tmp_path / "pumps", devices), *STATE)
@@ -157,6 +162,7 @@ def test_a_folder_and_a_file_with_a_column_give_the_same_result(tmp_path):
     assert [*by_file] == ["007", "8"]
 
 
+@pytest.mark.long
 def test_unusual_devices_are_compared_or_left_out_with_the_reason(tmp_path):
     unlabelled = pump(4)
     del unlabelled["state"]
@@ -181,6 +187,7 @@ def test_unusual_devices_are_compared_or_left_out_with_the_reason(tmp_path):
     assert "noise: not in all files" in shown.stderr
 
 
+@pytest.mark.long
 def test_values_have_their_unit_and_a_constant_one_is_no_problem(tmp_path):
     devices = {name: pump(seed, 60) for seed, name in enumerate("ab")}
     devices["a"]["level (m)"] = [2 * flow for flow in devices["a"]["flow"]]
@@ -256,6 +263,7 @@ def readings(seed, count, later_slope=1):
     return {"flow": flow.round(3), "power": (slopes * flow + rng.normal(0, 0.3, count)).round(3)}
 
 
+@pytest.mark.long
 def test_models_that_fail_on_the_later_rows_are_named(tmp_path):
     devices = {"changed": readings(0, 160, later_slope=-3), "steady": readings(1, 160)}
     shown = compare(write_folder(tmp_path / "pumps", devices), "--target", "power")

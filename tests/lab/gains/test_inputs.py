@@ -58,6 +58,7 @@ def test_only_an_input_that_tells_later_targets_almost_exactly_reveals(
     assert revealing == (["extra"] if is_revealing else [])
 
 
+@pytest.mark.long
 def test_the_table_names_the_inputs_and_its_advice_ends_the_warning(tmp_path):
     arguments = rooms(tmp_path / "rooms", "count"), "--target", "target"
     printed = compare(*arguments, rounds=2).stdout

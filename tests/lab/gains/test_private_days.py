@@ -27,6 +27,7 @@ def rise_of(simulation):
     return high - low
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("days", "learns"), [(200, True), (25, False)])
 def test_simulated_devices_need_days_for_a_batch(tmp_path, days, learns):
     pumps = write_pumps(tmp_path, days)

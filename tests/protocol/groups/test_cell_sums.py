@@ -57,5 +57,5 @@ def test_all_seats_get_new_entries_in_the_same_call_and_store_none(group):
 
 def test_a_host_refuses_a_seat_that_knows_no_summaries(group):
     group.seats[1].terms = make_terms()
-    with pytest.raises(RemoteProtocolError, match="neither idle seats nor summaries"):
+    with pytest.raises(RemoteProtocolError, match="statistics for another model"):
         group.train()

@@ -76,6 +76,7 @@ async def test_a_target_in_each_row_expires_as_usual(rig, autojump_clock):
     assert not rig.named("data.warning")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("keeps_rare", [True, False])
 async def test_a_rare_class_stays_unless_privacy_forbids_it(rig, autojump_clock, keeps_rare):
     rig.flags["recording_mb"] = 0.007
@@ -86,6 +87,7 @@ async def test_a_rare_class_stays_unless_privacy_forbids_it(rig, autojump_clock,
     assert numbers(rig, 200) == [19, 20, 21] * keeps_rare
 
 
+@pytest.mark.long
 async def test_results_that_lose_their_rows_are_counted(rig, autojump_clock):
     results = [100 * day + row for day in range(8) for row in range(1, ROWS - 1, 4)]
     store(rig, results)

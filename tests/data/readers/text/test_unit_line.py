@@ -25,6 +25,7 @@ def write(path, *parts):
     return path
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("header", HEADERS)
 @pytest.mark.parametrize("unit", ["°F", "Deg F"])
 def test_a_file_and_a_stream_are_converted_to_the_unit_of_the_model(tmp_path, header, unit):

@@ -109,6 +109,7 @@ def assert_same(table, expected):
             np.testing.assert_array_equal(column.numbers(), same.numbers(), column.name)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("way", WAYS)
 def test_the_same_rows_give_the_table_of_their_csv_file(way, tmp_path):
     for seed in SEEDS:
