@@ -33,7 +33,7 @@ from gossipfl.data.resampling.scattered import (
 )
 from gossipfl.data.results.late_lines import fold_late_lines
 from gossipfl.data.table import Table, joined
-from gossipfl.errors import DataError
+from gossipfl.errors import DataError, TooFewRows
 
 # Tables in a folder that has no others. Those with the ending of the largest one are read.
 TEXTS: Final = (".txt", ".log", ".dat")
@@ -91,6 +91,9 @@ def load_files(
     """The rows of some files of a folder as they are written. Raises DataError."""
     given = with_common_format(files, selection, evolve(given, is_of_folder=True))
     tables = sampled(_load_each(files, selection, given), selection, given)
+    if not tables:
+        return load_one(files[0], selection, given)
+    files = [Path(table.source) for table in tables]
     given = reduce(FileFormat.after, (table.known for table in tables), given)
     has_days = any(is_recorded(file.name) for file in files)
     if not has_days and len({table.names for table in tables}) > 1:
@@ -109,15 +112,20 @@ def load_files(
 
 
 def _load_each(files: Sequence[Path], selection: Selection, given: FileFormat) -> Iterator[Table]:
+    """Leaves out files without rows, such as the one that a logger has just begun."""
     for group in group_files(files) if len(files) > FEW_FILES else [[file] for file in files]:
         if len(group) > 1 and (tables := read_together(group, selection, given)):
             given = given.after(tables[0].known)
             yield from tables
             continue
         for file in group:
-            table = load_one(file, selection, given)
+            try:
+                table = load_one(file, selection, given)
+            except TooFewRows:
+                continue
             given = given.after(table.known)
-            yield table
+            if len(table) or is_recorded(file.name):  # a day's header names its sensors
+                yield evolve(table, source=str(file))
 
 
 def merged(table: Table, selection: Selection, grid: Grid | None) -> tuple[Table, Grid | None]:

@@ -123,8 +123,8 @@ class Folder:
     """Finds new data in a folder, or in one file of it. All methods block.
 
     Of text files that have grown, only the new rows are read. Other files are read again as a whole
-    if their rows have times, so that old rows are recognised. So are groups of old files, each of
-    which counts as one file with the name of its first one.
+    if their rows have times, so that old rows are recognised. So are groups of old files. The rows
+    of a group are kept under the name of its first file.
 
     renamed: (old name, new name) of files that the last scan found under new names.
     format: the settings, with what the files so far have shown.
@@ -255,7 +255,7 @@ class Folder:
             file = self._files.setdefault(name, _File())
             if file.is_due(self.path / name, now[name], enough):
                 due.append(name)
-        edited = dict.fromkeys(filter(None, (self._files[name].group for name in due)))
+        edited = [name for name in due if self._files[name].group]
         due = [name for name in due if not self._files[name].group]
         new = [self.path / name for name in due if self._files[name].followed is None]
         if len(new) > 1:
@@ -303,8 +303,8 @@ class Folder:
                 yield arrival, start, self.share_read(name)
 
     def group_of(self, name: str) -> list[str]:
-        """The files whose examples `read` has returned for this name."""
-        return self._groups.get(name, [name])
+        """The files that are read with this one. The first names their rows."""
+        return self._groups.get(self._files.get(name, _File()).group, [name])
 
     def _has_rest(self, name: str) -> bool:
         """Whether a file that has just left the folder has unread rows elsewhere.
@@ -351,13 +351,13 @@ class Folder:
         valid again.
         """
         file = self._files.setdefault(name, _File())
+        if file.group:  # it can just have been read with another file
+            return None if file.taken == file.seen else self._read_group_again(file.group)
         file.taken = file.seen
         file.scans = 0
         try:
-            if name in self._groups and (together := self._read_group(name)) is not None:
+            if name in self._groups and (together := self._read_new_group(name)) is not None:
                 return together
-            if file.group:
-                return None
             read_file = self._read_text if is_text(Path(name)) else self._read_whole
             arrival = read_file(name, file)
             if self.has_days and arrival is not None and not np.isfinite(arrival.spans).any():
@@ -434,38 +434,56 @@ class Folder:
             if file is not None and file.seen is None:
                 del self._files[oldest.path.name]
 
-    def _read_group(self, name: str) -> Arrival | None:
-        """None dissolves a new group, whose files are then read one by one."""
-        from gossipfl.data.sources import load_files, merged
-
-        files = {x: self._files[x] for x in self._groups[name] if x in self._files}
-        files = {x: file for x, file in files.items() if file.seen}
-        is_new = not any(file.group for file in files.values())
-        for file in files.values():
+    def _read_new_group(self, group: str) -> Arrival | None:
+        """None dissolves the group, whose files are then read one by one."""
+        names = self._groups[group]
+        try:
+            arrival = self._read_together(names, must_rise=True)
+        except DataError:
+            del self._groups[group]
+            return None
+        for file in map(self._files.__getitem__, names):
             file.taken = file.seen
             file.scans = 0
-        selection = self._builder.selection(self.format)
-        try:
-            with file_errors(self.path):
-                table = load_files(
-                    self.path, [self.path / x for x in files], selection, self.format
-                )
-            table, _ = merged(table, selection, None)
-            if is_new and not has_rising_dates(table):
-                raise DataError(f"{self.path}: the files do not continue each other")
-            timeline = self._builder.arranged(table, self.format, to_learn=True)
-            examples = self._builder.examples(timeline, self.format, needs_target=False)
-        except DataError:
-            if not is_new:
-                raise
-            del self._groups[name]
-            return None
-        for file in files.values():
-            file.group = name
+            file.group = group
             file.was_read = True
+        return arrival
+
+    def _read_group_again(self, group: str) -> Arrival | None:
+        """After one of its files has changed. An invalid file is refused alone."""
+        valid = []
+        for name, file in [*self._files.items()]:
+            if file.group != group or file.seen is None:
+                continue
+            if file.taken != file.seen:
+                file.taken = file.seen
+                file.scans = 0
+                file.failing = False
+                try:
+                    path = self.path / name
+                    self._builder.read_examples(path, given=self.format, needs_target=False)
+                except DataError as error:
+                    self.note_verdict(name, str(error), is_refused=True)
+            if not file.failing:
+                valid.append(name)
+        if not valid:
+            return None
+        arrival = self._read_together(sorted(valid, key=self._groups[group].index))
+        return evolve(arrival, rewrite="edited") if self._is_supervised else arrival
+
+    def _read_together(self, names: Sequence[str], *, must_rise: bool = False) -> Arrival:
+        from gossipfl.data.sources import load_files, merged
+
+        selection = self._builder.selection(self.format)
+        with file_errors(self.path):
+            table = load_files(self.path, [self.path / x for x in names], selection, self.format)
+        table, _ = merged(table, selection, None)
+        if must_rise and not has_rising_dates(table):
+            raise DataError(f"{self.path}: the files do not continue each other")
+        timeline = self._builder.arranged(table, self.format, to_learn=True)
+        examples = self._builder.examples(timeline, self.format, needs_target=False)
         # The oldest files are deleted first.
-        arrival = self._take_whole(examples, [*files.values()][-1].whole)
-        return evolve(arrival, rewrite="edited") if self._is_supervised and not is_new else arrival
+        return self._take_whole(examples, self._files[names[-1]].whole)
 
     def _take_whole(self, examples: Examples, report: FileReport) -> Arrival:
         """Note what the rows of a file that is not followed have shown."""

@@ -237,6 +237,10 @@ class TrainingRows:
         steps = [note for note in rows.notes if isinstance(note, OtherStep)]
         self._warn_once(rows.source, steps, observer)
 
+    def note_left_out(self, rows: Dataset, observer: Observer) -> None:
+        """For a later part of a long log. The kept rows have only the notes of the first part."""
+        self._warn_once(rows.source, (x for x in rows.notes if "left out" in x), observer)
+
     def _warn_once(self, source: str, notes: Iterable[str], observer: Observer) -> None:
         for note in notes:
             if note not in self.doubts and len(self.doubts) < DOUBTS_MAX:
@@ -518,7 +522,7 @@ def _read_all(rows: TrainingRows, folder: Folder, observer: Observer) -> None:
                 rows.note_step(arrival.dataset, observer)
             group = folder.group_of(name)
             share = shares[place]
-            if len(group) > 1:
+            if len(group) > 1 and arrival is not None:
                 places = [*map(names.index, group)]
                 share = float(np.average(np.take(shares, places), weights=np.take(sizes, places)))
             earlier = _read_rotated(rows, rotated.pop(name, ()), arrival, observer)
@@ -606,6 +610,8 @@ def _add_log(
     try:
         for later, start, end in rows.folder.later_parts(name) if rows.folder else ():
             assert later.origin is not None
+            rows.note_doubts(later.dataset, observer)
+            rows.note_left_out(later.dataset, observer)
             # Under privacy, the place of a row alone decides its side, wherever a part begins.
             origin = evolve(later.origin, start=None) if rows.privacy is None else later.origin
             _, newest_share, _ = shares_of_files([start, end - start, 1 - end], share)

@@ -47,9 +47,9 @@ def write_days(folder: Path, days: int) -> Path:
     return folder
 
 
-def start(data: Path, **settings) -> TrainingRows:
+def start(data: Path, observer: Observer | None = None, **settings) -> TrainingRows:
     config = NodeConfig(state=data.with_suffix(".state"), data=data, validation=0.2, **settings)
-    return read_rows(open_source(config, SCHEMA), config, b"key", Observer())
+    return read_rows(open_source(config, SCHEMA), config, b"key", observer or Observer())
 
 
 def sides(rows: TrainingRows) -> list[list[int]]:
@@ -161,7 +161,8 @@ def test_an_edit_of_an_old_file_among_many_replaces_its_rows(tmp_path, deleted):
         (folder / name).unlink()
     write(folder / "005.csv", range(50, 59), lambda _: "rare")
     (name,) = rows.folder.fresh()
-    rows.add(rows.folder.read(name), name)
+    assert name == "005.csv"
+    rows.add(rows.folder.read(name), rows.folder.group_of(name)[0])
     labels = np.concatenate([side.targets for side in rows.readings.kept_once()])
     assert np.count_nonzero(labels == 2) == 9
     assert {*range(10, 700)} - {row for side in sides(rows) for row in side} == {59}
@@ -176,3 +177,50 @@ def test_an_invalid_file_among_many_is_refused_alone(tmp_path):
     rows = start(folder)
     assert rows.folder.refused == ["005.csv"]
     assert rows.readings.seen == 690
+
+
+@pytest.mark.parametrize("content", ["", "time,other\n1,2\n", "\0\1\2" * 100])
+def test_a_file_that_becomes_invalid_among_many_is_named_and_stops_no_other(tmp_path, content):
+    folder = write_days(tmp_path / "days", 70)
+    rows = start(folder)
+
+    def read_changes() -> None:
+        for name in rows.folder.fresh():
+            if arrival := rows.folder.read(name):
+                rows.add(arrival, rows.folder.group_of(name)[0])
+
+    (folder / "005.csv").write_text(content)
+    os.utime(folder / "005.csv", (START_S, START_S))
+    read_changes()
+    assert rows.folder.refused == ["005.csv"]
+    assert [name for name, _, _ in rows.folder.verdicts] == ["005.csv"]
+
+    write(folder / "007.csv", range(70, 79))
+    write(folder / "008.csv", range(80, 89))
+    read_changes()
+    missing = {*range(700)} - {row for side in sides(rows) for row in side}
+    assert missing == {*range(50, 60), 79, 89}
+
+    (folder / "005.csv").unlink()
+    read_changes()
+    assert rows.folder.refused == []
+
+
+def test_damaged_lines_in_a_later_part_of_a_long_log_are_reported(tmp_path, short_parts):
+    log = write(tmp_path / "log.csv", range(10_000))
+    log.write_text(log.read_text().replace(",7000.5,", ",7000,5,1,"))
+    os.utime(log, (START_S, START_S))
+    observer = Observer()
+    assert start(log, observer).readings.seen == 9999
+    (warning,) = (event["warning"] for event in observer.recent if "warning" in event)
+    assert "damaged" in warning
+    assert "7002" in warning.replace(",", "")
+
+
+@pytest.mark.parametrize("days", [3, 30])
+@pytest.mark.parametrize("content", ["", "time,x,y\n"])
+def test_a_day_without_rows_does_not_hinder_the_first_model(tmp_path, days, content):
+    folder = write_days(tmp_path / "days", days)
+    (folder / f"{days:03}.csv").write_text(content)
+    table = open_file(folder)
+    assert (len(table), table.names) == (10 * days, ("time", "x", "y"))

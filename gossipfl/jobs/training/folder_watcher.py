@@ -187,7 +187,8 @@ class FolderWatcher:
         self._is_edited |= arrived.rewrite is not None
         self._rows.note_doubts(arrived.dataset, self._observer)
         removed = self._rows.readings.removed
-        new = await self._inputs.add(arrived, name, self._context.machine)
+        owner = self._folder.group_of(name)[0]
+        new = await self._inputs.add(arrived, owner, self._context.machine)
         if removed := self._rows.readings.removed - removed:
             self._job_progress.announce("rows were corrected")
             self._observer.emit("data.replaced", file=name, rows=removed)
