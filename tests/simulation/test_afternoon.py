@@ -153,7 +153,9 @@ def check_next_week(fleet: Seen, own: Seen, status: str) -> None:
     shown = re.search(r"(\d+) % less error than alone on .*1,000", fleet.heading)
     assert abs(int(shown[1]) - saving) <= 1  # errors are sent with three digits
     assert fleet.outcomes["young"] == "less"
-    assert {fleet.outcomes["north"], fleet.outcomes["south"]} <= {"same", "less", "more"}
+    # The outcome of an old turbine is chance, but it rests on enough rows.
+    assert fleet.outcomes.keys() == {"north", "south", "young"}
+    assert "too few" not in fleet.text.lower()
     assert own.data["own_range"][1] > 11
     assert max(errors_at(own.data, 10)) < 150
 
