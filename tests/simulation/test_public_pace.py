@@ -106,6 +106,9 @@ def test_rows_of_a_day_teach_the_own_model_and_move_no_message(tmp_path, monkeyp
         home(homes, "b")
         async with homes.open():
             await come_to_rest(homes)
+            # The next round would notice the batch, so begin just after one.
+            rounds = len(device.found("round"))
+            await until(lambda: len(device.found("round")) > rounds, within_s=LONGEST_PAUSE_S)
             answering = device.agent.jobs[0].answering
             own = (answering.local or answering).own
             fits = own.fits
