@@ -24,6 +24,7 @@ SHARED_FOLDERS: Final = ("/tmp", "/dev/shm")
 # Bytes. Unix limits paths of sockets to 108 bytes or less.
 SOCKET_PATH_MAX: Final = 100
 _LISTS_LOCKS: Final = sys.platform == "linux"
+_LOOKS_AT_LOCKS: Final = 5
 # Seconds for which `is_locked` can hold a lock, on systems that do not list them.
 _PROBE_S: Final = 0.2
 _CPUINFO_BYTES = 8192
@@ -197,8 +198,10 @@ def is_locked(folder: Path) -> bool:
     """Whether it has a `Lock`. The question does not stop a process that takes one now."""
     if _LISTS_LOCKS:
         inode = folder.stat().st_ino
-        locks = Path("/proc/locks").read_text("ascii")
-        return any(" FLOCK " in line and f":{inode} " in line for line in locks.splitlines())
+        # The list comes in pages, and skips a line if another lock ends between two of them.
+        lists = (Path("/proc/locks").read_text("ascii") for _ in range(_LOOKS_AT_LOCKS))
+        lines = (line for locks in lists for line in locks.splitlines())
+        return any(" FLOCK " in line and f":{inode} " in line for line in lines)
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
