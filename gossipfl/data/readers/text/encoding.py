@@ -39,15 +39,16 @@ class TextFile:
     def open(self) -> TextIO:
         """Open the file as text, with any kind of line end. Raises OSError."""
         errors = "strict" if self.encoding.startswith("utf-16") else "replace"
-        start = io.BufferedReader(_Start(self.path, self.size), min(CHUNK, self.size + 1))
+        file = self.path.open("rb", buffering=0)
+        start = io.BufferedReader(_Start(file, self.size), min(CHUNK, self.size + 1))
         return io.TextIOWrapper(start, self.encoding, errors, newline=None)
 
 
 class _Start(io.RawIOBase):
     """The first bytes of a file, treated as a whole file."""
 
-    def __init__(self, path: Path, size: int) -> None:
-        self._file = path.open("rb", buffering=0)
+    def __init__(self, file: io.FileIO, size: int) -> None:
+        self._file = file
         self._left = size
 
     def readable(self) -> bool:
@@ -125,7 +126,7 @@ class LineLimit:
 def _chunks(path: Path, size: int) -> Iterator[bytes]:
     """The first `size` bytes of a file, in blocks. Raises DataError for a long line."""
     limit = LineLimit(path)
-    with _Start(path, size) as file:
+    with _Start(path.open("rb", buffering=0), size) as file:
         while chunk := file.read(CHUNK):
             limit.check(chunk.decode("latin-1"))  # a character for each byte
             yield chunk
