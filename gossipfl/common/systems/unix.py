@@ -24,7 +24,9 @@ SHARED_FOLDERS: Final = ("/tmp", "/dev/shm")
 # Bytes. Unix limits paths of sockets to 108 bytes or less.
 SOCKET_PATH_MAX: Final = 100
 _LISTS_LOCKS: Final = sys.platform == "linux"
-_LOOKS_AT_LOCKS: Final = 5
+# Linux returns its list of locks in pages. If a lock ends between two pages, a line is skipped.
+# So a lock counts as absent only if this many reads of the list lack it.
+_LOCK_LIST_READS: Final = 5
 # Seconds for which `is_locked` can hold a lock, on systems that do not list them.
 _PROBE_S: Final = 0.2
 _CPUINFO_BYTES = 8192
@@ -198,8 +200,7 @@ def is_locked(folder: Path) -> bool:
     """Whether it has a `Lock`. The question does not stop a process that takes one now."""
     if _LISTS_LOCKS:
         inode = folder.stat().st_ino
-        # The list comes in pages, and skips a line if another lock ends between two of them.
-        lists = (Path("/proc/locks").read_text("ascii") for _ in range(_LOOKS_AT_LOCKS))
+        lists = (Path("/proc/locks").read_text("ascii") for _ in range(_LOCK_LIST_READS))
         lines = (line for locks in lists for line in locks.splitlines())
         return any(" FLOCK " in line and f":{inode} " in line for line in lines)
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
