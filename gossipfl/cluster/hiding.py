@@ -4,8 +4,9 @@ from collections.abc import Collection, Iterable
 
 from attrs import evolve, frozen
 
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque, opaque_name
-from gossipfl.data.cells.words import FLAGS, find_name, name_key
+from gossipfl.data.cells.words import FLAGS, find_name
 from gossipfl.data.preprocessing.labels import has_words
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline

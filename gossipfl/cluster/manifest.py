@@ -19,7 +19,7 @@ from gossipfl.cluster.signed_rules import read_continual, read_rule, write_conti
 from gossipfl.cluster.start import Start
 from gossipfl.common.arrays import Float64Array, Mask, unpack_floats
 from gossipfl.common.conversion import Reader
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import Basis, ExampleScale, UnitRows, parse_basis

@@ -18,10 +18,11 @@ import attrs
 
 from gossipfl.common.options import POSITIVE, Pairs
 from gossipfl.common.toml import setting
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.opaque_texts import hidden_among
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.known_format import NAMES_MAX, NOTHING_KNOWN, KnownFormat
 from gossipfl.errors import ConfigError
 

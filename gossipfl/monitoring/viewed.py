@@ -4,7 +4,7 @@ from typing import Final
 
 from attrs import define, evolve
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.errors import GossipFLError
 from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.report import TASK_BYTES, DeviceReport, MachineReport, encode_label

@@ -16,9 +16,10 @@ from attrs import frozen
 from gossipfl.common.addresses import Addresses
 from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.machines import match_columns
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, DataError

@@ -10,7 +10,8 @@ from rich.text import Text
 
 from gossipfl.cli.output.moments import describe_moment
 from gossipfl.cli.output.terminal import UncutTable
-from gossipfl.data.cells.words import clean_text, split_unit
+from gossipfl.common.vocabulary.names import split_unit
+from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.colours import choose_colours, meaning_of
 from gossipfl.fleet.view import Alarm, DeviceView, FleetView
 from gossipfl.fleet.words import describe_record, describe_silence, since

@@ -8,7 +8,8 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.data.cells.words import Names
 
 _WORD: Final = re.compile(r"[^\W_]+")
 _TOKEN: Final = re.compile(r"[^\W\d_]+|\d+")

@@ -12,7 +12,8 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gossipfl.data.cells.words import name_key, unquoted
+from gossipfl.common.vocabulary.names import name_key
+from gossipfl.data.cells.words import unquoted
 
 # Of the key and of the hash.
 PART_BYTES: Final = 6

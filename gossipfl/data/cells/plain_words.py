@@ -10,7 +10,7 @@ from typing import Final, Literal
 
 from attrs import frozen
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 
 Way = Literal["higher", "lower", ""]
 _COLUMN: Final = re.compile(r"(.*?)([a-z][a-z0-9_+-]*)@v\d+\.(.+)")

@@ -5,9 +5,10 @@ import unicodedata
 from functools import lru_cache
 from typing import Final
 
+from gossipfl.common.vocabulary.names import name_key, split_unit
 from gossipfl.data.cells.unit_table import ALIASES, DIFFERENCE, TEMPERATURE, UNITS, USUAL
 from gossipfl.data.cells.unit_table import DEGREES as DEGREES
-from gossipfl.data.cells.words import name_key, split_bare_unit, split_unit
+from gossipfl.data.cells.words import split_bare_unit
 
 # Only their case tells these from each other.
 _MEGA: Final = re.compile(r"[ _.-](MWh?|mWh)$")

@@ -6,10 +6,16 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
+from gossipfl.common.vocabulary.names import (
+    CACHED_NAMES,
+    UNIT_LENGTH,
+    name_key,
+    name_words,
+    split_unit,
+    without_unit,
+)
 from gossipfl.data.cells.spreadsheets import without_marks
 
-# Each rule compares its name with those of all sensors, of which there are about 2,000 at most.
-_CACHED_NAMES: Final = 2500
 # In lower case. "none" and "na" are not included, because they are also labels.
 MISSING: Final = frozenset(
     {
@@ -24,7 +30,6 @@ MISSING_NUMBERS: Final = MISSING | {"none", "na", "nil", "n.a.", "k.a.", "inf", 
 FLAG_PAIRS: Final = (("off", "on"), ("false", "true"), ("no", "yes"), ("closed", "open"))
 FLAGS: Final = {word: float(side) for pair in FLAG_PAIRS for side, word in enumerate(pair)}
 
-UNIT_LENGTH: Final = 80
 _SPACE: Final = re.compile(r"\s+")
 # Displays show dashes. Spreadsheets show errors in the user's language, such as #WERT!
 _NO_READING: Final = re.compile(r"[-–—.*_?/ ]+|#\S+[!?]|#n/?\w{1,2}")
@@ -34,9 +39,6 @@ _CONTROLS: Final = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?"
     r"|(?!\s)[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]"
 )
-_BRACKETS: Final = re.compile(r"\s*[\[(][^\])]*[\])]\s*$")
-# Units that are written without brackets, as in "Temp, °C".
-_BEHIND: Final = re.compile(r"\s*[,/]?\s*(°\s?[CF]|[℃℉]|%(?:\s?rh)?)\s*$", re.IGNORECASE)
 # Units that are a word of the name, as in "consumption_kWh" or "PowerW". Single letters are also
 # the names of phases and channels, so they count only after the name of their quantity.
 _BARE: Final = re.compile(
@@ -54,8 +56,6 @@ _AFTER_QUANTITY: Final = (
 )
 # A price per kWh is no energy.
 _PER: Final = re.compile(r"\b(?:per|pro|price|preis|cost|rate|tariff|eur|usd|gbp|ct|cents?|co2)\b")
-# Between two words, but not within kWh, mV or hPa.
-_CAMEL: Final = re.compile(r"(?<=[A-Za-z][a-z])(?=[A-Z])(?!(?<=[km])W)")
 _GAPS: Final = re.compile(r"(?<=\w)[\s_.-]+(?=\w)|_")
 
 
@@ -73,31 +73,9 @@ def clean_text(text: str) -> str:
     return text if text.isprintable() else _SPACE.sub(" ", _CONTROLS.sub("", text)).strip()
 
 
-def name_key(text: str) -> str:
-    """A key that is equal for names that differ only in case, blanks or the encoding of accents."""
-    return _SPACE.sub(" ", unicodedata.normalize("NFKC", text)).strip().casefold()
-
-
 def unquoted(text: str) -> str:
     """The text without a pair of double quotes around it."""
     return text[1:-1] if len(text) > 1 and text[0] == text[-1] == '"' else text
-
-
-@lru_cache(maxsize=_CACHED_NAMES)
-def split_unit(name: str) -> tuple[str, str]:
-    """A column's name and the unit at its end, or ""."""
-    end = len(name)
-    brackets = _BRACKETS.search(name, max(end - UNIT_LENGTH, 0))
-    if brackets:
-        end = brackets.start()
-    behind = _BEHIND.search(name, max(end - UNIT_LENGTH, 0), end)
-    if behind:
-        return name[: behind.start()] or name, behind[1]
-    return name[:end] or name, name[end:].strip(" \t[()]")
-
-
-def without_unit(name: str) -> str:
-    return split_unit(name)[0]
 
 
 def distinct_names(names: Sequence[str]) -> tuple[str, ...]:
@@ -118,20 +96,6 @@ def distinct_names(names: Sequence[str]) -> tuple[str, ...]:
         taken.add(own)
         found.append(own)
     return tuple(found)
-
-
-@lru_cache(maxsize=_CACHED_NAMES)
-def name_words(name: str) -> str:
-    """The words of a name in lower case, with one blank between them.
-
-    "sensor.BatteryLevel [%]" becomes "sensor battery level".
-    """
-    return " ".join(re.findall(r"[^\W_]+", name_key(_CAMEL.sub(" ", without_unit(name)))))
-
-
-def any_word(pattern: str) -> re.Pattern[str]:
-    """Finds one of these words, or beginnings of words, in the result of `name_words`."""
-    return re.compile(rf"\b(?:{pattern})\b")
 
 
 @lru_cache(4096)
@@ -169,7 +133,7 @@ _LIKENESSES: Final[tuple[Callable[[str], str], ...]] = (
 )
 
 
-@lru_cache(maxsize=_CACHED_NAMES)
+@lru_cache(maxsize=CACHED_NAMES)
 def _keys_of(name: str) -> tuple[str, ...]:
     return tuple(likeness(name) for likeness in _LIKENESSES)
 

@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.wallclock import change_nights
-from gossipfl.data.cells.words import name_key
 from gossipfl.data.table import Column
 
 # Part -> its smallest and its largest number, and the names of its columns.

@@ -3,8 +3,8 @@
 import re
 from typing import Final
 
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.units import find_unit, quantity_of
-from gossipfl.data.cells.words import name_words
 
 OF_THERMOMETERS: Final = (-127.0, -196.6, -273.15, 85.0, 185.0, -45.0, 130.0, -46.85)
 _THERMOMETER: Final = re.compile(r"\b(?:\w*temp\d*|\w*temperatur\w*|ds18\w*|dallas)\b")

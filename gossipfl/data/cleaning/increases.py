@@ -8,9 +8,9 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
+from gossipfl.common.vocabulary.names import any_word, name_words
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
-from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises
 from gossipfl.data.cleaning.timeline import Timeline, in_given_order
 from gossipfl.data.table import Column, Table, joined

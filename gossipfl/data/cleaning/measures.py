@@ -6,8 +6,9 @@ from typing import Final
 
 import attrs
 
+from gossipfl.common.vocabulary.names import name_key, split_unit, without_unit
 from gossipfl.data.cells.units import conversion, measures_time, stated_unit, unit_of_name
-from gossipfl.data.cells.words import Names, name_key, split_unit, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat, factor_in
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.table import Column

@@ -7,7 +7,8 @@ gives a note, and in the other it discloses a name. So a single such text decide
 import re
 from typing import Final
 
-from gossipfl.data.cells.words import FLAGS, name_key, name_words
+from gossipfl.common.vocabulary.names import name_key, name_words
+from gossipfl.data.cells.words import FLAGS
 from gossipfl.data.table import Column
 
 

@@ -8,10 +8,11 @@ import attrs
 import numpy as np
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.data.cells.coordinates import is_coordinate
+from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.positions import is_coordinate
 from gossipfl.data.cells.counts import ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
-from gossipfl.data.cells.words import FLAG_PAIRS, name_key
+from gossipfl.data.cells.words import FLAG_PAIRS
 from gossipfl.data.cleaning.date_parts import find_parts
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.increases import is_total

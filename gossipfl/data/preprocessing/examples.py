@@ -10,8 +10,8 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Float32Array
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.suggestion import find_closest
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
-from gossipfl.data.cells.words import name_key
 from gossipfl.data.cleaning.gaps import mark_sentinels, name_suspects, remove_codes, remove_settled
 from gossipfl.data.cleaning.measures import change_to, remembered, with_units
 from gossipfl.data.cleaning.timeline import Timeline

@@ -10,10 +10,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.wallclock import has_no_dates
-from gossipfl.data.cells.words import FLAGS, Names, find_name, name_key
+from gossipfl.data.cells.words import FLAGS, Names, find_name
 from gossipfl.data.cells.zones import utc_offsets
 from gossipfl.data.cleaning.measures import SAME, change_to, other_column
 from gossipfl.data.cleaning.timeline import Timeline

@@ -7,7 +7,8 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.words import name_key, unquoted
+from gossipfl.common.vocabulary.names import name_key
+from gossipfl.data.cells.words import unquoted
 from gossipfl.data.table import Column
 
 # If a larger share of the rows has unknown labels, and there are more of these, the column is

@@ -12,9 +12,9 @@ from typing import Final, Literal
 
 from attrs import frozen
 
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import conversion
-from gossipfl.data.cells.words import name_words
 from gossipfl.data.preprocessing.labels import label_key
 
 # Likeness of two names, 0 to 1, from which on they look alike.

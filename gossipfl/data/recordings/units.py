@@ -9,8 +9,9 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.common.vocabulary.names import name_key, split_unit, without_unit
 from gossipfl.data.cells.units import conversion, quantity_of, stated_unit
-from gossipfl.data.cells.words import Names, name_key, split_unit, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import SAME, change_to, with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.table import Column, number_column

@@ -5,8 +5,8 @@ from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, Literal
 
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.units import find_unit, unit_of_name
-from gossipfl.data.cells.words import name_words
 from gossipfl.data.records.values import read_value
 
 SECRET: Final = "a secret"

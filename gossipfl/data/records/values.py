@@ -7,13 +7,14 @@ from typing import Final, NamedTuple
 
 from attrs import field, frozen
 
+from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.data.cells.units import (
     find_unit,
     scale_between,
     stated_unit,
     unit_of_name,
 )
-from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, split_unit
+from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing
 from gossipfl.data.records.readings import Value
 
 TEXT_MAX: Final = 64

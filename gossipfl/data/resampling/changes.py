@@ -16,9 +16,10 @@ from numpy.typing import NDArray
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.listing import count_of, first_names
 from gossipfl.common.time_units import HOUR_S
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.wallclock import usual_step
-from gossipfl.data.cells.words import Names, name_key
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.meters import follow
 from gossipfl.data.cleaning.periods import starts_first
 from gossipfl.data.known_format import Doubt

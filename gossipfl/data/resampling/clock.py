@@ -15,8 +15,8 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.wallclock import elapsed
-from gossipfl.data.cells.words import name_words
 from gossipfl.data.cells.zones import local_offsets, standard_offset, utc_offsets
 from gossipfl.data.resampling.signal import Signal
 

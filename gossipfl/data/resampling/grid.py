@@ -11,8 +11,9 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import HOUR_S
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
-from gossipfl.data.cells.words import FLAGS, name_key
+from gossipfl.data.cells.words import FLAGS
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
 from gossipfl.data.cleaning.meters import follow, without_dips
 from gossipfl.data.kinds import ColumnKind

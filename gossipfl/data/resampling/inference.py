@@ -10,9 +10,9 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import any_word, name_words
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
-from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cleaning.increases import is_never_counted
 from gossipfl.data.cleaning.meters import climbs, is_net, only_rises, restart_rows
 from gossipfl.data.kinds import ColumnKind

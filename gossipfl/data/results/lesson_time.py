@@ -19,10 +19,10 @@ from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.cells.wallclock import UNDATED_S
-from gossipfl.data.cells.words import name_words
 from gossipfl.data.cells.zones import unix_time
 from gossipfl.data.records.documents.layouts import is_moment, sample_keys, unix_seconds
 from gossipfl.data.records.keys import TIME, UNIX_S_MIN, why_no_reading

@@ -9,8 +9,9 @@ import numpy as np
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import any_word, name_words
 from gossipfl.data.cells.machines import belongs, is_of_sibling
-from gossipfl.data.cells.words import any_word, find_name, name_words
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 

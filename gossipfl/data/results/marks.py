@@ -11,8 +11,9 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
-from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, name_key, unquoted
+from gossipfl.data.cells.words import FLAGS, MISSING_NUMBERS, is_missing, unquoted
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX
 from gossipfl.data.preprocessing.named_rows import MOMENT
 from gossipfl.data.quality.copies import COARSE_MAX, GRIDS

@@ -9,8 +9,8 @@ from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import join_names
 from gossipfl.common.local_time import local_time
 from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.names import any_word, name_words
 from gossipfl.data.cells.wallclock import has_no_dates
-from gossipfl.data.cells.words import any_word, name_words
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
 from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
 from gossipfl.data.cleaning.timeline import join_clock

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import Final
 
-from gossipfl.data.cells.words import any_word, name_words
+from gossipfl.common.vocabulary.names import any_word, name_words
 from gossipfl.data.readers.text.remarks import is_comment
 from gossipfl.data.table import Column
 

@@ -5,9 +5,9 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.data.cells.coordinates import is_coordinate
+from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.positions import is_coordinate
 from gossipfl.data.cells.units import DEGREES, conversion, measures_time, stated_unit, unit_of_name
-from gossipfl.data.cells.words import name_key
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule

@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.words import name_key
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling, spelling_of
 from gossipfl.data.table import Column, Table
 

@@ -8,8 +8,9 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.units import conversion, stated_unit
-from gossipfl.data.cells.words import FLAGS, find_name, name_key
+from gossipfl.data.cells.words import FLAGS, find_name
 from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.cleaning.meters import only_rises
 from gossipfl.data.cleaning.survey import TOTAL, Finding, survey

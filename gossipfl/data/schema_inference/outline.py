@@ -13,9 +13,10 @@ import numpy as np
 from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
-from gossipfl.data.cells.coordinates import is_coordinate
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.common.vocabulary.positions import is_coordinate
 from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
-from gossipfl.data.cells.words import find_name, without_unit
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.survey import Finding, is_flag, survey, used_words

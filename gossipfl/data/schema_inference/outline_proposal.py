@@ -8,8 +8,9 @@ from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.opaque_texts import is_opaque
-from gossipfl.data.cells.words import find_name, without_unit
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema, infer_classes

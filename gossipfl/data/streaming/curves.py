@@ -8,8 +8,9 @@ import numpy as np
 from attrs import Factory, evolve, frozen
 from numpy.typing import NDArray
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.dataset import Dataset, moments_of_rows

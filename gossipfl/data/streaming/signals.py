@@ -9,9 +9,10 @@ import attrs
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.numbers import SwitchParser, find_decimal
-from gossipfl.data.cells.words import FLAGS, Names, name_key
+from gossipfl.data.cells.words import FLAGS, Names
 from gossipfl.data.cleaning.codes import MEASURED, sudden_codes
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.cleaning.wide import lengthen

@@ -28,8 +28,9 @@ from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.suggestion import is_misspelt
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser
-from gossipfl.data.cells.words import FLAGS, is_missing, name_key
+from gossipfl.data.cells.words import FLAGS, is_missing
 from gossipfl.data.streaming.signals import state_code
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.subjects import Subjects

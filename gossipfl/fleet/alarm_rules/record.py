@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 from attrs import evolve
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.fleet.alarm_rules.language import UNKNOWN, Rule
 from gossipfl.fleet.alarm_rules.rows import Judged, Times, Verdicts
 from gossipfl.fleet.alarm_rules.state import Span

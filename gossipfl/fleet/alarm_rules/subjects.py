@@ -9,9 +9,10 @@ from attrs import Factory, frozen
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import shortened
 from gossipfl.common.suggestion import is_misspelt, suggest
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import Names, find_name, without_unit
+from gossipfl.data.cells.words import Names, find_name
 from gossipfl.data.streaming.signals import Measure
 from gossipfl.tasks.live.registry import live_task
 from gossipfl.tasks.live.targets import Targets

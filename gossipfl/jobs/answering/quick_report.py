@@ -1,6 +1,6 @@
 """Says how far the quick layer changes a job's answers. It never leaves the device."""
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.fleet.status import QuickLayerStatus
 from gossipfl.jobs.answering.model import AnsweringModel
 

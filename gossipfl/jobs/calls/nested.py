@@ -2,8 +2,8 @@
 
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.data.cells.units import stated_unit, unit_of_name
-from gossipfl.data.cells.words import split_unit
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.records.documents.leaves import TOO_MANY, flatten
 from gossipfl.data.records.keys import SECRET, TIME, why_no_reading

@@ -8,9 +8,10 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.units import scale_between, stated_unit
-from gossipfl.data.cells.words import FLAGS, Names, is_missing, name_key
+from gossipfl.data.cells.words import FLAGS, Names, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX, Conversion, find_slots
 from gossipfl.data.preprocessing.labels import label_text

@@ -8,8 +8,9 @@ from attrs import define
 
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.data.cells.units import stated_unit, unit_of_name
-from gossipfl.data.cells.words import Names, split_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import NO_TIMES, States

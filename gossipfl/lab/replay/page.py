@@ -9,7 +9,7 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.lab.plots.svg import element, title
 from gossipfl.lab.replay.findings import MachineFindings, ReplayedEvent

@@ -8,9 +8,10 @@ from attrs import evolve, frozen
 
 from gossipfl.common.listing import first_names, join
 from gossipfl.common.suggestion import suggest
+from gossipfl.common.vocabulary.names import name_key, name_words
 from gossipfl.data.cells.machines import without_machine
 from gossipfl.data.cells.units import conversion, stated_unit
-from gossipfl.data.cells.words import FLAGS, Names, name_key, name_words
+from gossipfl.data.cells.words import FLAGS, Names
 from gossipfl.data.streaming.signals import state_code
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.language import Rule, parse_rule, parse_waiting

@@ -7,7 +7,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step
 from gossipfl.fleet.alarm_rules.language import FORESEEN, Rule
 from gossipfl.fleet.alarm_rules.levels import Levels

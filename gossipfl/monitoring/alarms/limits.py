@@ -11,7 +11,7 @@ from attrs import evolve
 
 from gossipfl.common.listing import first_names
 from gossipfl.common.suggestion import is_misspelt
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.format import factor_in
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step

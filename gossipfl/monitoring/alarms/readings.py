@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.store.readings import Tailing
 from gossipfl.data.streaming.signals import SensorReadings, Signals
 from gossipfl.fleet.alarm_rules.board import Board, Change

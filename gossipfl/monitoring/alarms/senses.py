@@ -6,8 +6,8 @@ from typing import Final
 
 import numpy as np
 
+from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.data.cells.senses import INVERSE, words_of
-from gossipfl.data.cells.words import name_key, without_unit
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.jobs.context import JobContext
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.learning.answers.scoring import Scorer
 from gossipfl.learning.answers.table import Answers

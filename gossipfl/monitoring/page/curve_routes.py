@@ -15,9 +15,10 @@ from attrs import frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.plain_words import SignalColumn, in_words, parse_signal_column, way_of
 from gossipfl.data.cells.units import conversion
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.fleet.view import Limit, SensorView
 from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes, say

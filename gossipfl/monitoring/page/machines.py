@@ -8,7 +8,8 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.listing import NAMES_MAX, count_of, join_names
-from gossipfl.data.cells.words import clean_text, split_unit, without_unit
+from gossipfl.common.vocabulary.names import split_unit, without_unit
+from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.colours import WELL, meaning_of
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silent
 from gossipfl.fleet.words import common_since, describe_silence, since

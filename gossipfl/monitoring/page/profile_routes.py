@@ -7,8 +7,8 @@ import numpy as np
 
 from gossipfl.answers.assessing.profile import Profile
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import without_unit
 from gossipfl.monitoring.page.messages import Request, Response, Routes, as_json
 
 # Own rows that are drawn as dots.

@@ -10,10 +10,11 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import labels_of

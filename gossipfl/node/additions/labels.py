@@ -10,7 +10,7 @@ from attrs import Factory, frozen
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.quality.spellings import cheapest, names_are_alike
 from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN

@@ -10,9 +10,10 @@ from attrs import evolve, frozen
 
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import name_key, name_words
 from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.units import conversion, find_unit, stated_unit
-from gossipfl.data.cells.words import Names, find_name, name_key, name_words
+from gossipfl.data.cells.words import Names, find_name
 from gossipfl.data.quality.spellings import abbreviates
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema import Schema

@@ -15,7 +15,8 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.release import open_release
 from gossipfl.common.files import read_present, write_private
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.words import find_name, without_unit
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.quality.sizes import lanes_of
 from gossipfl.data.transforms.statistics import MomentSet

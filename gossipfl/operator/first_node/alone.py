@@ -16,8 +16,9 @@ from gossipfl.common.files import write_private
 from gossipfl.common.listing import first_names
 from gossipfl.common.machine_names import ONLY
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.config import NodeConfig
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import Outline
 from gossipfl.errors import ConfigError, DataError, StateError, TooFewRows

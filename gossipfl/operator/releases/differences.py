@@ -9,9 +9,10 @@ from typing import Final
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.durations import describe_exactly
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import Names, name_key
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.preprocessing.examples import STEP_RATIO, WHOLE_ROWS
 from gossipfl.data.recipe import ColumnRule

@@ -7,9 +7,9 @@ from typing import Final
 from attrs import frozen
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.senses import words_of
 from gossipfl.data.cells.units import scale_between
-from gossipfl.data.cells.words import name_words
 from gossipfl.sources.live.columns import RecordedColumn
 from gossipfl.sources.live.expiry import FIRST_S, PAUSES, VALID_MIN_S
 from gossipfl.sources.live.listener import Listener

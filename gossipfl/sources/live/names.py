@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.machines import front_end_of, without_machine
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.sources.live.tracks import Track
 
 # The domains of Home Assistant that the names of columns lack. No other first part is dropped,

@@ -6,10 +6,10 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from gossipfl.common.addresses import Address
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
-from gossipfl.data.cells.words import name_words
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.resampling.inference import names_diagnostic
 from gossipfl.sources.live.driver import Sensor, TopicName, Value

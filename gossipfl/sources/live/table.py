@@ -9,9 +9,9 @@ from typing import Final
 import msgpack
 from attrs import Factory, evolve, frozen
 
+from gossipfl.common.vocabulary.names import name_key, name_words
 from gossipfl.data.cells.machines import front_end_of
 from gossipfl.data.cells.units import scale_between
-from gossipfl.data.cells.words import name_key, name_words
 from gossipfl.data.readers.recorded import TIME
 from gossipfl.data.records.values import scale_by_name
 from gossipfl.sources.live.driver import Sensor, Value

@@ -8,8 +8,9 @@ from typing import Final
 import attrs
 from attrs import define
 
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.senses import sense_of_name
-from gossipfl.data.cells.words import MISSING_NUMBERS, name_words
+from gossipfl.data.cells.words import MISSING_NUMBERS
 from gossipfl.data.records.documents.turns import MEASURED
 from gossipfl.data.records.keys import SECRET, is_diagnostic, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of

@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from asyncua import ua
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.values import LeftOut, Quantity, read_value
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.opcua.browsing import Variable

@@ -11,8 +11,9 @@ from typing import Final, cast
 
 import numpy as np
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import is_from_windows
 from gossipfl.data.preprocessing.labels import label_key

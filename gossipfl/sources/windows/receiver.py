@@ -8,7 +8,8 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.data.cells.words import Names, without_unit
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recordings.units import stream_changes
 from gossipfl.data.recordings.wav import MARKS

@@ -14,7 +14,7 @@ from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.tasks.anomaly_detection.dated import MEMORY_DAYS, DatedRows
 from gossipfl.tasks.anomaly_detection.detectors.detector import (
     DETECTORS,

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.words import name_key
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.meters import RESTART_SHARE
 from gossipfl.data.cleaning.survey import TOTAL, Finding, is_flag, used_words

@@ -8,7 +8,8 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.listing import count_of
-from gossipfl.data.cells.words import FLAGS, name_key
+from gossipfl.common.vocabulary.names import name_key
+from gossipfl.data.cells.words import FLAGS
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.sources import load

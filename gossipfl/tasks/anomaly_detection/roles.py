@@ -8,9 +8,10 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import any_word, name_words, without_unit
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
-from gossipfl.data.cells.words import Names, any_word, name_words, without_unit
+from gossipfl.data.cells.words import Names
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.anomaly_detection.features import changing

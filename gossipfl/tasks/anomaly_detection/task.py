@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, get_args
 
 from gossipfl.answers.trained import TaskState, UsableModel
-from gossipfl.data.cells.words import name_key
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.schema import Anomalies, Schema

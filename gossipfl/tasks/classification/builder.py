@@ -9,8 +9,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cells.words import FLAG_PAIRS, FLAGS, name_key
+from gossipfl.data.cells.words import FLAG_PAIRS, FLAGS
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import (
     NO_CLASS,

@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema

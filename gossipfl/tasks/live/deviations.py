@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.plain_words import Way, in_words, way_of
-from gossipfl.data.cells.words import without_unit
 from gossipfl.tasks.live.predictions import FROZEN, Episode, Prediction, is_finding
 
 if TYPE_CHECKING:  # commands that only show or ask start without NumPy

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from attrs import evolve
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.tasks.live.entities import PERCENT, Entities, Values, finite, percent, sensor, whole
 from gossipfl.tasks.live.predictions import NewestRow, Prediction

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.reader import begin_text, read_text

@@ -15,8 +15,8 @@ from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.units import conversion, unit_of_name
-from gossipfl.data.cells.words import name_key
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.blanks import are_far
 from gossipfl.data.quality.checks.nonsense import Labels

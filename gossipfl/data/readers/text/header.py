@@ -11,6 +11,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.content import (
     Content,
     column_content,
@@ -24,7 +25,7 @@ from gossipfl.data.cells.counts import names_times
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cells.units import find_unit
-from gossipfl.data.cells.words import Names, clean_text, is_missing, without_unit
+from gossipfl.data.cells.words import Names, clean_text, is_missing
 from gossipfl.data.cleaning.wide import is_wide
 from gossipfl.data.format import SEPARATORS, FileFormat
 from gossipfl.data.known_format import Header

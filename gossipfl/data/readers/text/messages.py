@@ -9,9 +9,10 @@ from typing import Any, Final, NamedTuple
 from attrs import define, field
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import name_key, name_words
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.moments import is_time
-from gossipfl.data.cells.words import Names, name_key, name_words
+from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.survey import TRANSPORT
 from gossipfl.data.readers.text.layout import is_blank, split_line
 from gossipfl.data.readers.text.records import NAMES_MAX, read_json_lines, read_topics

@@ -7,9 +7,10 @@ from typing import Final
 
 from attrs import define, field
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import clean_text, without_unit
+from gossipfl.data.cells.words import clean_text
 from gossipfl.data.readers.text.layout import Cells, Layout, is_blank, split_line
 from gossipfl.data.readers.text.unit_line import clear_units_in, units_in
 from gossipfl.data.records.cells import Record

@@ -7,7 +7,7 @@ from typing import Any, Final, Literal
 
 from attrs import define, field
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.keys import LOG, SETTING, TIME, why_no_reading
 from gossipfl.data.records.values import read_value
 

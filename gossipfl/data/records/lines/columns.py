@@ -5,8 +5,9 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.units import find_unit
-from gossipfl.data.cells.words import distinct_names, without_unit
+from gossipfl.data.cells.words import distinct_names
 from gossipfl.data.records.lines.logs import MOMENT, names_time
 from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.values import NUMBER, Field, NotUnderstood, is_unit, parse_value

@@ -4,7 +4,7 @@ import re
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.boot_lines import is_boot_line
 from gossipfl.data.records.lines.values import NotUnderstood
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from attrs import define
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.documents.leaves import joined
 from gossipfl.data.records.lines.values import Field
 from gossipfl.data.records.readings import Readings

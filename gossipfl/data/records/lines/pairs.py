@@ -11,8 +11,8 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.data.cells.units import find_unit, quantity_of
-from gossipfl.data.cells.words import split_unit
 from gossipfl.data.records.keys import why_no_reading
 from gossipfl.data.records.lines.logs import MOMENT, names_setting
 from gossipfl.data.records.lines.values import (

@@ -8,8 +8,9 @@ from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.words import distinct_names, name_key, without_unit
+from gossipfl.data.cells.words import distinct_names
 from gossipfl.data.records.documents.leaves import joined
 from gossipfl.data.records.lines.framing import is_overlong
 from gossipfl.data.records.lines.logs import strip_prefixes

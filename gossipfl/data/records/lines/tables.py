@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from gossipfl.data.cells.words import name_words
+from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.values import NUMBER, Field, is_unit, unit_name
 from gossipfl.data.records.values import TEXT, LeftOut

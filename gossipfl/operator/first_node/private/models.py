@@ -19,10 +19,11 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import name_words, without_unit
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import quantity_of
-from gossipfl.data.cells.words import find_name, name_words, without_unit
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import TRANSPORT
 from gossipfl.data.readers.sample import may_be_sample
 from gossipfl.data.recordings.folder import has_recordings

@@ -9,8 +9,9 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.privacy.scales import MECHANISMS
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.words import find_name, name_key
+from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.sparse import EMPTY_SHARE
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recipe import CATEGORIES_MAX

@@ -15,9 +15,9 @@ from attrs import evolve
 from gossipfl.common.files import write_private
 from gossipfl.common.machine_names import own_name
 from gossipfl.common.systems import system
+from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.config import CALLS_FOLDER, SOURCES, NodeConfig
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import name_key, without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.home import Home

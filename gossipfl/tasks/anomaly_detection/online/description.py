@@ -5,7 +5,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.data.cells.words import without_unit
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.schema import Schema
 from gossipfl.tasks.anomaly_detection.detectors.normal import NormalReadings
 from gossipfl.tasks.anomaly_detection.online.events import (

@@ -12,8 +12,8 @@ from numpy.typing import NDArray
 from gossipfl.answers.trained import TaskState, TrainedModel
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.units import unit_of_name
-from gossipfl.data.cells.words import without_unit
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.store.recent import Recent
 from gossipfl.errors import ConfigError, DataError

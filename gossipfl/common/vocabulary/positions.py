@@ -5,7 +5,7 @@ Its numbers alone do not show it: a northing that jitters by metres looks like a
 
 from typing import Final
 
-from gossipfl.data.cells.words import any_word, name_words
+from gossipfl.common.vocabulary.names import any_word, name_words
 
 _NAMES: Final = any_word(
     r"(?:lat|latitude|lon|lng|longitude|northing|easting|utm|ecef|coord|coordinate)[si]?\d*"
