@@ -113,6 +113,14 @@ async def test_a_glitch_makes_no_reading_known(autojump_clock, node_with, seed):
     assert reply["outside"] == [INPUTS[place]]
 
 
+@pytest.mark.parametrize("count", [40, 80])
+async def test_few_lessons_give_an_interval(autojump_clock, node_with, seed, count):
+    law = Law(np.random.default_rng(seed), has_classes=False)
+    async with node_with("told") as (_, node):
+        await learn(node, law.draw(count), 0)
+        assert 0.75 < await share_held(node, law.draw(1000)) < 0.995
+
+
 async def test_a_target_can_cross_zero(autojump_clock, node_with, seed):
     """All lessons are above zero, but few are near it."""
     rng = np.random.default_rng(seed)

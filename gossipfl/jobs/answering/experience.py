@@ -7,14 +7,17 @@ from attrs import evolve
 
 from gossipfl.answers.assessing.measuring import Met, measure_rows, sample_of, with_errors
 from gossipfl.answers.measured.experience import Experience
+from gossipfl.answers.measured.intervals import ERRORS_MIN
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.data.dataset import Dataset, pieces
+from gossipfl.data.transforms.targets import from_scale
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.answering.others import Others
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
 from gossipfl.learning.answers.table import Answers
+from gossipfl.learning.own.own_model import Validated
 
 
 class ExperienceKeeper:
@@ -33,8 +36,8 @@ class ExperienceKeeper:
         self._answers: Answers | None = None
         self._removed_at_start = inputs.removed
 
-    async def update(self) -> None:
-        """Measure again what has changed."""
+    async def update(self, validated: Validated | None) -> None:
+        """Measure again what has changed.  validated: stands in while there are too few answers."""
         answering = self._answering
         experience = answering.experience or Experience()
         # Without an own model, the slopes follow the shared one whenever its rounds have doubled.
@@ -62,9 +65,12 @@ class ExperienceKeeper:
             experience = evolve(experience, intervals=None)
             self._answers = None
         if answers is not None and answers is not self._answers:
-            errors = answers.together, answers.targets, answering.late.widening
+            errors = answers.together, answers.targets
+            if len(answers) < ERRORS_MIN and validated is not None:
+                scale = self._manifest.model().target_scale
+                errors = from_scale(scale, validated.outputs), from_scale(scale, validated.targets)
             experience = await self._context.run_blocking(
-                with_errors, self._manifest, experience, *errors
+                with_errors, self._manifest, experience, *errors, answering.late.widening
             )
             self._answers = answers
         answering.experience = experience

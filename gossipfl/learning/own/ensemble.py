@@ -288,7 +288,7 @@ def _try_out(models: Mapping[Kind, OwnModel], history: History, loss: float) -> 
     likelihoods = {}
     for kind in models.keys() & {Kind.CHANGED, Kind.SENSOR}:
         model = models[kind]
-        outputs = model.outputs(new) if model.validated is None else model.validated
+        outputs = model.outputs(new) if model.validated is None else model.validated.outputs
         if not np.isfinite(outputs).all():
             continue
         rows = float(len(new))

@@ -30,7 +30,7 @@ from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.line import fit_lines
 from gossipfl.learning.own.lone import train_lone_networks
 from gossipfl.learning.own.networks import CALL_OPERATIONS, train_network
-from gossipfl.learning.own.own_model import OwnModel, Term, can_join, is_linear
+from gossipfl.learning.own.own_model import OwnModel, Term, Validated, can_join, is_linear
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.regression import Regression, regress, robust_weights
 from gossipfl.learning.own.small_classes import (
@@ -174,7 +174,7 @@ class _Fit:
         self._history = history
         self.claims: Claims | None = None
         self.uses_shared = True
-        self.validated: Float32Array | None = None
+        self.validated: Validated | None = None
         self._parts: IndexArray = history.parts[places]
         self._is_old = history.is_old[places]
         self.new_errors: IndexArray = np.zeros((~self._is_old).sum(), np.int64)
@@ -282,8 +282,7 @@ class _Fit:
 
     def _record(self, validated: Float32Array) -> None:
         """Keep what the cross-validated outputs f32[n, outputs] of the result show."""
-        if self._is_old.any():
-            self.validated = validated[~self._is_old]
+        self.validated = Validated(validated[~self._is_old], self.sample.targets[~self._is_old])
         if not self._has_values:
             claims = self.sample.judge_outputs(validated).claims
             self.claims = claims and attrs.evolve(claims, weights=self._sampled_weights)

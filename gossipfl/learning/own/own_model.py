@@ -5,7 +5,7 @@ usual kernels compute an own model, and every export can write it.
 """
 
 from collections.abc import Sequence
-from typing import Final, Self
+from typing import Final, NamedTuple, Self
 
 import attrs
 import numpy as np
@@ -58,6 +58,13 @@ def with_layers(spec: Sequential, layers: Sequence[Layer]) -> Sequential:
     )
 
 
+class Validated(NamedTuple):
+    """outputs: f32[n, outputs] by fits that have left each row out.  targets: of these rows."""
+
+    outputs: Float32Array
+    targets: Float32Array
+
+
 @attrs.frozen(eq=False)
 class OwnModel:
     """A whole model, which contains the shared one as it was at the fit.
@@ -69,7 +76,7 @@ class OwnModel:
     trusts_shared: whether the shared model may teach other candidates on the same rows.
     lone: its lone networks, if it was fitted with any. Another fit on the same rows can reuse them.
     term: the same function, if it can be joined with others.
-    validated: f32[n, outputs] of the cross-validation, for the sampled rows since a change.
+    validated: the cross-validation of the sampled rows. After a change, of those since then.
     """
 
     spec: Sequential
@@ -79,7 +86,7 @@ class OwnModel:
     uses_shared: bool = True
     lone: Sequence[Term] = ()
     term: Term | None = None
-    validated: Float32Array | None = None
+    validated: Validated | None = None
     trusts_shared: bool = True
     claims: Claims | None = None
 

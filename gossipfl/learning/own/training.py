@@ -21,7 +21,7 @@ from gossipfl.learning.own.held import Judgement, answer_in_turn
 from gossipfl.learning.own.history import ROWS_MIN, History
 from gossipfl.learning.own.networks import training_operations
 from gossipfl.learning.own.noise import noise_of
-from gossipfl.learning.own.own_model import OwnModel, can_join
+from gossipfl.learning.own.own_model import OwnModel, Validated, can_join
 from gossipfl.learning.own.pruning import prune
 from gossipfl.learning.own.recipe import Recipe
 from gossipfl.learning.own.twin import Twin, fit_twin, is_base, twin_steps
@@ -183,6 +183,13 @@ class OwnTraining:
     def _is_lone(self, own: OwnModel) -> bool:
         """For a table, an own model that owes nothing to the shared one is the twin itself."""
         return not (own.uses_shared or is_base(own.spec, self._terms.recipe))
+
+    @property
+    def validated(self) -> Validated | None:
+        """A cross-validation of the rows. The twin's is not flattered by a shared model."""
+        has_twin = self.twin is not None and is_base(self.twin.model.spec, self._terms.recipe)
+        ensemble = self.twin.ensemble if self.twin and has_twin else self.ensemble
+        return None if ensemble is None else ensemble.models[Kind.OWN].validated
 
     def noise(self) -> float:
         """See `noise_of`. It is estimated again after each fit, and when the rows have doubled."""
