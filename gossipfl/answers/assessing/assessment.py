@@ -5,7 +5,7 @@ Names are the cluster's. `FileFormat.own` translates them to those of a device.
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import Final
 from weakref import WeakKeyDictionary
 
@@ -66,8 +66,8 @@ class Assessment:
     outputs: f32[n, outputs], see `UsableModel.outputs`.
     answers: f64[n, k]: values, or the probability of each class or label. Exports give the same.
     low, high: f32[n, k], the prediction interval. None unless the errors of values are known.
-    confidence: f64[n], the probability of the likeliest class, lowered for missing and outside
-        inputs. None without classes.
+    softened: f32[n, outputs], logits that are less sure with missing and outside inputs. None
+        without classes.
     missing, outside: for each row, the columns without a reading, and those beyond all that the
         cluster has met: numbers, the furthest first, and then texts.
     furthest: for each row, see `RangeCheck.find`.
@@ -77,11 +77,16 @@ class Assessment:
     answers: Float64Array
     low: Float32Array | None
     high: Float32Array | None
-    confidence: Float64Array | None
+    softened: Float32Array | None
     missing: list[tuple[str, ...]]
     outside: list[tuple[str, ...]]
     furthest: list[str]
     reasons: Reasons | None
+
+    @cached_property
+    def confidence(self) -> Float64Array | None:
+        """f64[n]: the probability of the likeliest class, by `softened`."""
+        return None if self.softened is None else probabilities(self.softened).max(1)
 
     def of_row(self, row: int) -> RowAssessment:
         reasons = self.reasons
@@ -104,7 +109,6 @@ def assess(
     gaps: Mapping[str, Mask] | None = None,
     level: float = 90.0,
     explains: bool = False,
-    is_live: bool = False,
 ) -> Assessment:
     """Answer the examples f32[n, inputs]. Later calls with the same model object are quicker.
 
@@ -112,7 +116,6 @@ def assess(
     gaps: `Features.gaps` or `Inputs.gaps`, for rows that were filled with `model.row_scale`.
     level: the percentage of true values that the intervals should hold.
     explains: also find the reasons, for which the model answers up to 8,000 rows for each row.
-    is_live: the model is that of a running node, which is less sure also without experience.
     Raises ConfigError for another level than 50 to 99, and for too many columns to explain.
     """
     if not LEVELS[0] <= level <= LEVELS[-1]:
@@ -141,17 +144,12 @@ def assess(
     if is_beyond and model.experience and model.experience.intervals:
         variance += _extrapolation_variance(model, beyond)
     low, high = _interval(model, outputs, level, variance, stretch)
-    confidence = None
-    if model.manifest.schema.classes and (model.experience or is_live):
-        confidence = _lowered_confidence(outputs, variance, stretch)
-    elif model.manifest.schema.classes:  # a stored model keeps its answers with --sure
-        confidence = probabilities(outputs).max(1)
     return Assessment(
         outputs=outputs,
         answers=_answers(model, outputs),
         low=low,
         high=high,
-        confidence=confidence,
+        softened=_softened(outputs, variance, stretch) if model.manifest.schema.classes else None,
         missing=missing,
         outside=outside,
         furthest=furthest,
@@ -304,13 +302,11 @@ def _draw(
     return np.where(gaps, others, rows)
 
 
-def _lowered_confidence(
-    logits: Float32Array, variance: Float64Array, stretch: Float64Array
-) -> Float64Array:
-    """f64[n]: the probability of the likeliest class, by the probit approximation (MacKay 1992).
+def _softened(logits: Float32Array, variance: Float64Array, stretch: Float64Array) -> Float32Array:
+    """Logits of this variance as certain ones, by the probit approximation (MacKay 1992).
 
     stretch: f64[n, 1], a further temperature.
     """
     margins = logits - logits.max(1, keepdims=True) if logits.shape[1] > 1 else logits
     softened = margins / (stretch * np.sqrt(1 + math.pi / 8 * variance))
-    return np.asarray(probabilities(softened.astype(np.float32)).max(1))
+    return np.asarray(softened, np.float32)

@@ -43,11 +43,8 @@ class ClassWriter(PredictionWriter):
         return [column.tolist() for pair in pairs for column in pair]
 
     def batch_columns(self, batch: PredictedBatch) -> list[list[Any]]:
-        columns = self.columns(batch.outputs)
-        if batch.assessment is not None and batch.assessment.confidence is not None:
-            for row in np.flatnonzero(batch.assessment.confidence < self.output.sure):
-                columns[0][row] = None
-        return columns
+        softened = batch.assessment and batch.assessment.softened
+        return self.columns(batch.outputs if softened is None else softened)
 
     def record(self, cells: Sequence[Any]) -> dict[str, Any]:
         ranked = [dict(zip(_PAIR, cells[i : i + 2], strict=True)) for i in range(0, len(cells), 2)]

@@ -232,14 +232,13 @@ class RowPredictor(Predictor):
     def _answer(
         self, model: TrainedModel, examples: Float32Array, gaps: Mapping[str, Mask]
     ) -> tuple[Float64Array, Float64Array]:
-        """See `Targets.read`. With a threshold, the share of a class is its confidence."""
-        if self._sure and self._schema.classes:
-            from gossipfl.answers.assessing.assessment import assess  # few nodes have a threshold
+        """See `Targets.read`. The share of a class is the probability that a call gives."""
+        if self._schema.classes:
+            from gossipfl.answers.assessing.assessment import assess  # values need none of it
 
-            assessment = assess(model, examples, gaps=gaps, is_live=True)
-            assert assessment.confidence is not None
-            codes, _ = self._targets.read(assessment.outputs)
-            shares = assessment.confidence[:, None]
+            softened = assess(model, examples, gaps=gaps).softened
+            assert softened is not None
+            codes, shares = self._targets.read(softened)
         else:
             codes, shares = self._targets.read(model.outputs(examples))
         if self._targets.classes:

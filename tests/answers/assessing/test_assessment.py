@@ -222,10 +222,18 @@ def test_a_class_is_less_sure_without_the_input_that_decides(train):
     assert train("state").predict(asked[1:3], sure=70).tolist() == ["windy", None]
 
 
-def test_a_model_of_an_earlier_release_is_as_sure_as_it_was(train):
-    earlier = evolve(train("state").trained, experience=None)
-    assessment = assess(earlier, rows([10, 12, 30, 0], [10, 12, NAN, 0]))
-    assert assessment.confidence == pytest.approx(assessment.answers.max(1))
+def test_predict_of_a_file_gives_the_probability_of_a_call(train, tmp_path):
+    model = train("state")
+    model.save(tmp_path / "model")
+    asked = [[10, 12, 5, 0], [10, 12, -30, 0], [10, 12, NAN, 0]]
+    np.savetxt(tmp_path / "new.csv", asked, "%s", ",", header=",".join(COLUMNS), comments="")
+    command = "predict", f"{tmp_path}/new.csv", "--top", "2", "--model", f"{tmp_path}/model"
+    lines = CliRunner().invoke(program, command).stdout.splitlines()[1:]
+    shares = np.array([line.split(",")[2::2] for line in lines], float)
+    replies = model.ask([dict(zip(COLUMNS, row, strict=True)) for row in asked])
+    assert shares[:, 0] == pytest.approx([reply["probability"] for reply in replies], abs=1e-3)
+    assert shares.sum(1) == pytest.approx(1, abs=1e-5)
+    assert shares[1, 0] < model.probabilities(rows(*asked))[1].max() - 0.01
 
 
 def test_contributions_and_importance_are_those_of_the_law(model):
