@@ -10,6 +10,7 @@ from gossipfl.cli.options.shared import AS_JSON, state_option
 from gossipfl.cli.output.plain import print_json, print_note, write_text
 from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.paths import readable
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.local_zone import local_zone
 from gossipfl.fleet.words import in_zone, stretch
@@ -17,7 +18,7 @@ from gossipfl.monitoring.teaching.asking import ask_labels, zone_of_result
 from gossipfl.monitoring.teaching.log_file import has_fault_columns, read_log, write_log
 from gossipfl.monitoring.teaching.times import parse_correction, parse_stretch
 from gossipfl.tasks.teaching.labels import Label
-from gossipfl.tasks.teaching.words import assigned_name, clean_word, key_of
+from gossipfl.tasks.teaching.words import assigned_name, clean_word
 
 FILE: Final = click.Path(path_type=Path, dir_okay=False, allow_dash=True)
 # What each action takes beside --state. "" gives a label.

@@ -14,6 +14,7 @@ from urllib.parse import quote, unquote
 from attrs import evolve, field, frozen
 
 from gossipfl.common.paths import expand
+from gossipfl.common.vocabulary.secrets import CAMERA_SECRETS, CAMERA_USERS
 from gossipfl.errors import ConfigError
 
 ADDRESSES_MAX: Final = 32
@@ -31,12 +32,9 @@ _HOST: Final = re.compile(r"(?:\[([0-9A-Za-z:.%_-]+)\]|([\w.-]*))(?::([0-9]{1,5}
 _SECRETS: Final = ("password", "token")
 # Before the name of a camera's parameter that is also an option, or resembles one.
 ESCAPE: Final = "camera."
-# The parameters in which cameras take their login.
-CAMERA_USERS: Final = frozenset(("user", "usr", "username", "loginuse"))
-_CAMERA_SECRETS: Final = ("pwd", "pass", "passwd", "password", "loginpas", "token")
 # The name and the value of one in a path, as in XMEye's /user=admin_password=VALUE_channel=1.
 PATH_SECRET: Final = re.compile(
-    rf"(?i)(?<=[/&_;])({'|'.join(_CAMERA_SECRETS)})=(.*?)(?=[/&;]|_[a-z]+=|$)"
+    rf"(?i)(?<=[/&_;])({'|'.join(CAMERA_SECRETS)})=(.*?)(?=[/&;]|_[a-z]+=|$)"
 )
 _MISTYPED: Final = re.compile(
     rf"""(?ix) [\s"'<]* (?:
@@ -44,7 +42,7 @@ _MISTYPED: Final = re.compile(
         | (?: https? | rtsps? | mqtts? )//                  # no colon
         | (?: [\w.-]+:\d+ | \d+(?:\.\d+){{3}} ) [/?]        # HOST:PORT/PATH
         | (?! [a-z]:[/\\] | [.~] | /[^/] ) (?:              # not the start of a file's path, and
-            .*:.*@ | .*[?/&_;] (?:{"|".join(_CAMERA_SECRETS)})=  # a login
+            .*:.*@ | .*[?/&_;] (?:{"|".join(CAMERA_SECRETS)})=  # a login
         )
     )"""
 )
@@ -135,7 +133,7 @@ def names_of(addresses: Sequence[Address]) -> list[str]:
 
 def is_camera_secret(name: str) -> bool:
     """Whether a camera's parameter with this name holds a password or a token."""
-    return name.removeprefix(ESCAPE).lower() in _CAMERA_SECRETS
+    return name.removeprefix(ESCAPE).lower() in CAMERA_SECRETS
 
 
 def stored_text(address: Address) -> str:

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from gossipfl.common.vocabulary.conditions import calm_rank, means_resting
 from gossipfl.fleet.view import FleetView
 
 # Colours are numbers. The page and the terminal each have a list of them.
@@ -11,11 +12,6 @@ WELL: Final = 1
 OTHERS: Final = range(2, 8)
 # Shared by all classes for which no colour is left.
 REST: Final = 8
-# What classes mean that describe a machine. If several mean the same, the first one has its colour.
-MEANINGS: Final = {
-    **dict.fromkeys(("off", "stopped", "standby", "idle", "no", "false", "0"), RESTING),
-    **dict.fromkeys(("ok", "good", "normal", "healthy", "working", "running", "on"), WELL),
-}
 # Calm colours for the second class with the same meaning.
 _SECOND: Final = {RESTING: 6, WELL: 4}
 
@@ -37,10 +33,10 @@ def choose_colours(view: FleetView) -> dict[str, int]:
     if len(classes) > REST:  # most of them may never appear
         classes = [each for each in classes if each in seen]
     colours: dict[str, int] = {}
-    words = [*MEANINGS]
-    calm = [each for each in classes if _word(each) in MEANINGS]
-    for label in sorted(calm, key=lambda each: words.index(_word(each))):
-        meaning = MEANINGS[_word(label)]
+    # If several classes mean the same, the best name has its colour.
+    ranks = {each: rank for each in classes if (rank := calm_rank(each)) is not None}
+    for label in sorted(ranks, key=ranks.__getitem__):
+        meaning = RESTING if means_resting(label) else WELL
         found = [each for each in (meaning, _SECOND[meaning]) if each not in colours.values()]
         if found:
             colours[label] = found[0]
@@ -53,8 +49,6 @@ def choose_colours(view: FleetView) -> dict[str, int]:
 
 def meaning_of(label: str) -> int | None:
     """RESTING, WELL, or None for all other classes."""
-    return MEANINGS.get(_word(label))
-
-
-def _word(label: str) -> str:
-    return label.strip().casefold()
+    if calm_rank(label) is None:
+        return None
+    return RESTING if means_resting(label) else WELL

@@ -25,8 +25,8 @@ from gossipfl.data.cells.machines import is_of_sibling, without_machine
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import conversion, find_unit, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, find_name
+from gossipfl.data.cleaning.identifiers import is_personal
 from gossipfl.data.cleaning.left_out import as_chosen
-from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.survey import Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline, order
 from gossipfl.data.cursors.files import data_files

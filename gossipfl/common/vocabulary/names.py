@@ -2,7 +2,8 @@
 
 import re
 import unicodedata
-from functools import lru_cache
+from collections.abc import Callable
+from functools import cache, lru_cache
 from typing import Final
 
 # Each rule compares its name with those of all sensors, of which there are about 2,000 at most.
@@ -14,11 +15,21 @@ _BRACKETS: Final = re.compile(r"\s*[\[(][^\])]*[\])]\s*$")
 _BEHIND: Final = re.compile(r"\s*[,/]?\s*(°\s?[CF]|[℃℉]|%(?:\s?rh)?)\s*$", re.IGNORECASE)
 # Between two words, but not within kWh, mV or hPa.
 _CAMEL: Final = re.compile(r"(?<=[A-Za-z][a-z])(?=[A-Z])(?!(?<=[km])W)")
+_SEPARATORS: Final = re.compile(r"[\s_.-]+")
+# Persian, Indic scripts and emoji need these joiners. Python does not call them printable.
+JOINERS: Final = {0x200C: None, 0x200D: None}
+
+Question = Callable[[str], bool]
 
 
 def name_key(text: str) -> str:
     """A key that is equal for names that differ only in case, blanks or the encoding of accents."""
     return _SPACE.sub(" ", unicodedata.normalize("NFKC", text)).strip().casefold()
+
+
+def key_of(word: str) -> str:
+    """Equal for words that differ only in case, blanks, hyphens or the encoding of letters."""
+    return _SEPARATORS.sub("", unicodedata.normalize("NFKC", word).casefold().translate(JOINERS))
 
 
 @lru_cache(maxsize=CACHED_NAMES)
@@ -52,6 +63,43 @@ def word_set(name: str) -> frozenset[str]:
     return frozenset(re.findall(r"[^\W\d]+", name_words(name)))
 
 
+def all_words(name: str) -> str:
+    """The same with the words in brackets, and without digits: "Meter2 (ID)" becomes "meter id"."""
+    return name_words(re.sub(r"[\d\[(]|(?<=[a-zà-ÿ])(?=[A-Z])", " ", name))
+
+
 def any_word(pattern: str) -> re.Pattern[str]:
     """Finds one of these words, or beginnings of words, in the result of `name_words`."""
     return re.compile(rf"\b(?:{pattern})\b")
+
+
+def has_word(pattern: str, split: Callable[[str], str] = name_words) -> Question:
+    """The question whether a name has one of these words. Blanks in the pattern part words."""
+    return _question(rf"\b(?:{pattern})\b", split)
+
+
+def ends_with(pattern: str) -> Question:
+    """The question whether a name ends with one of these words, which then says what it is."""
+    return _question(rf"\b(?:{pattern})$")
+
+
+def is_only(pattern: str) -> Question:
+    """The question whether a name is one of these words, and has no others."""
+    return _question(rf"^(?:{pattern})$")
+
+
+def is_bare(pattern: str) -> Question:
+    """The same for a name without a unit. `Motor` can name a motor, and `Motor (A)` cannot."""
+    is_word = is_only(pattern)
+    return lambda name: is_word(name) and not split_unit(name)[1]
+
+
+def has_part(pattern: str) -> Question:
+    """The question whether these letters are in a name, also within a word."""
+    return _question(pattern)
+
+
+def _question(pattern: str, split: Callable[[str], str] = name_words) -> Question:
+    # A process asks few of the questions, so it compiles a pattern when it first needs it.
+    compiled = cache(lambda: re.compile(pattern))
+    return lambda name: compiled().search(split(name)) is not None

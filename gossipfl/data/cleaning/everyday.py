@@ -1,14 +1,15 @@
 """Says by a column's name and unit whether a number that can be a code is an everyday reading."""
 
-import re
 from typing import Final
 
-from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.measurements import (
+    names_no_temperature,
+    names_power,
+    names_temperature,
+)
 from gossipfl.data.cells.units import find_unit, quantity_of
 
 OF_THERMOMETERS: Final = (-127.0, -196.6, -273.15, 85.0, 185.0, -45.0, 130.0, -46.85)
-_THERMOMETER: Final = re.compile(r"\b(?:\w*temp\d*|\w*temperatur\w*|ds18\w*|dallas)\b")
-_OTHER: Final = re.compile(r"humid|feucht|power|watt|level|batt|speed|position|bright|percent")
 # Unit -> the range of everyday readings, in which a code is likelier a reading: a house exports
 # 999 W. The largest integers of registers, also in tenths, remain suspects.
 _USUAL: Final[dict[str, tuple[float, float]]] = {
@@ -21,7 +22,6 @@ _USUAL: Final[dict[str, tuple[float, float]]] = {
 _OF_REGISTERS: Final = {
     limit / part for limit in (32_767, -32_768, 65_535) for part in (1, 10, 100)
 }
-_POWER: Final = re.compile(r"\b(?:\w*power|watts?|\w*leistung)\b")
 
 
 def has_usual_range(unit: str) -> bool:
@@ -31,7 +31,7 @@ def has_usual_range(unit: str) -> bool:
 
 def names_thermometer(name: str, unit: str) -> bool:
     quantity = quantity_of(find_unit(unit) or unit)
-    return quantity == "temperature" if quantity else bool(_THERMOMETER.search(name_words(name)))
+    return quantity == "temperature" if quantity else names_temperature(name)
 
 
 def is_everyday(code: float, name: str, unit: str) -> bool:
@@ -39,8 +39,7 @@ def is_everyday(code: float, name: str, unit: str) -> bool:
     if names_thermometer(name, unit):
         return False
     unit = find_unit(unit) or unit
-    words = name_words(name)
-    if code in OF_THERMOMETERS and (quantity_of(unit) or _OTHER.search(words)):
+    if code in OF_THERMOMETERS and (quantity_of(unit) or names_no_temperature(name)):
         return True
-    low, high = _USUAL.get(unit or ("W" if _POWER.search(words) else ""), (0, 0))
+    low, high = _USUAL.get(unit or ("W" if names_power(name) else ""), (0, 0))
     return low <= code <= high and code not in _OF_REGISTERS

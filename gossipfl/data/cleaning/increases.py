@@ -1,6 +1,5 @@
 """Converts totals, such as those of energy meters, to what is added from row to row."""
 
-import re
 from collections.abc import Collection
 from typing import Final
 
@@ -8,7 +7,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.vocabulary.names import any_word, name_words
+from gossipfl.common.vocabulary.totals import names_content, names_level
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises
@@ -28,45 +27,24 @@ CATCHING_ROWS: Final = 10
 ROUNDING: Final = 1e-9
 # The quantities of which there are meters. Those of angles count turns.
 _SUMMED: Final = (*METERED, "length", "area", "mass", "charge", "information", "duration", "angle")
-_LEVELS: Final = r"pressure(?: drop)?|druck|temperature?|humidity"
-_ENDS_IN_LEVEL: Final = re.compile(rf"(?:{_LEVELS})$")
-# What a tank or a scale shows. Its unit can be that of a meter.
-_CONTENTS: Final = r"level|fill|füllstand|pegel|weight|gewicht|depth|height|thickness"
 _CONTENT_QUANTITIES: Final = ("length", "volume", "mass")
-_HAS_CONTENT: Final = any_word(_CONTENTS)
-# Quantities that cannot be added up, and the statistics that loggers compute only of these.
-_MOMENTARY: Final = (
-    r"temp|dp|delta p|moisture|concentration|co ?2|t?voc|ph|conductivity|turbidity|viscosity"
-    r"|density|vibration|speed|velocity|acceleration|frequency|torque|force|strain|voltage"
-    r"|resistance|rms|amplitude|mean|avg|average"
-)
-_HAS_LEVEL: Final = any_word(rf"{_LEVELS}|{_CONTENTS}|{_MOMENTARY}")
-_COUNTS: Final = any_word(
-    r"totals?|sum|meter|count(?:s|er)?|cumulative|accumulated|hours?|time|cycles|starts|energy"
-    r"|runtime|alarms|events|consumption|consumed|usage|used|produced|saved|avoided|emissions?"
-    r"|\w*zähler\w*|\w*verbrauch|\w*stunden|gesamt\w*"
-)
 
 
 def is_never_counted(name: str, quantity: str) -> bool:
     """Whether a column is no total, although it may only rise, as the pressure of a filter does.
 
-    name: from `name_words`.  quantity: that of its unit, or "".
+    quantity: that of its unit, or "".
     """
     if quantity in _CONTENT_QUANTITIES:
-        return bool(_HAS_CONTENT.search(name) and not _COUNTS.search(name))
-    if quantity:
-        return quantity not in _SUMMED
-    return bool(
-        _ENDS_IN_LEVEL.search(name) or (_HAS_LEVEL.search(name) and not _COUNTS.search(name))
-    )
+        return names_content(name)
+    return quantity not in _SUMMED if quantity else names_level(name)
 
 
 def is_total(column: Column) -> bool:
     """Whether numbers, sorted by time, only rise, as meter readings do."""
     if column.kind != "numbers" or len(column) < TOTAL_ROWS:
         return False
-    if is_never_counted(name_words(column.name), quantity_of(column.measured_in)):
+    if is_never_counted(column.name, quantity_of(column.measured_in)):
         return False
     values = column.values[~column.missing]
     if len(values) < TOTAL_ROWS or (np.diff(values) > 0).sum() < TOTAL_VALUES:

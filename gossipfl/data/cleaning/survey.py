@@ -1,6 +1,5 @@
 """Describes the columns of a table, and decides which of them a model can learn from."""
 
-import re
 from collections.abc import Collection, Sequence
 from typing import Final, Literal
 
@@ -8,15 +7,15 @@ import attrs
 import numpy as np
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.ids import names_row_number
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.common.vocabulary.positions import is_coordinate
 from gossipfl.data.cells.counts import ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
 from gossipfl.data.cells.words import FLAG_PAIRS
 from gossipfl.data.cleaning.date_parts import find_parts
-from gossipfl.data.cleaning.identifiers import has_identifiers
+from gossipfl.data.cleaning.identifiers import has_identifiers, is_personal
 from gossipfl.data.cleaning.increases import is_total
-from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.sparse import stray_columns
 from gossipfl.data.cleaning.timeline import are_durations, join_clock
 from gossipfl.data.recipe import CATEGORIES_MAX
@@ -36,10 +35,6 @@ QUARTER_S: Final = 900.0
 TRANSPORT: Final = {"mid", "_msgid", "qos", "retain", "payloadlen"}
 CLOCKS_APART_S: Final = 60.0
 ENUMERATED_MIN: Final = 20
-_COUNTING: Final = re.compile(
-    r"#|№|(?=\w)(?:rec|record|row|line|seq|sequence|entry|sample|packet|msg|unnamed|rn|lfd|zeile)?"
-    r"(?:no|nr|nbr|num|number|id|idx|index)?|\d+"
-)
 
 
 @attrs.frozen
@@ -188,12 +183,6 @@ def is_fixed_position(column: Column) -> bool:
     numbers = column.numbers()[~column.missing] if is_coordinate(column.name) else np.empty(0)
     moves = numbers.size and numbers.min() < numbers.max()
     return bool(moves and is_constant(*sound_moments(numbers), is_coordinate=True))
-
-
-def names_row_number(name: str) -> bool:
-    """All of its words have to say so: a heat index does not count rows."""
-    words = re.split(r"[\s_.:-]+", name.casefold())
-    return all(map(_COUNTING.fullmatch, filter(None, words)))
 
 
 def _counts(column: Column) -> bool:

@@ -14,13 +14,13 @@ from typing import IO
 
 import numpy as np
 
+from gossipfl.common.vocabulary.signals import names_sampling_rate
 from gossipfl.data.preprocessing.arrays import Array, Arrays
 from gossipfl.data.readers.faults import unreadable
 from gossipfl.errors import DataError
 
 ARRAY_BYTES_MAX = 512 * 2**20
 KEYS = (("X", "y"), ("X_train", "y_train"))
-RATES = {"rate", "rate_hz", "sample_rate", "sampling_rate", "fs", "sr"}
 
 # What zipfile and its decompressors raise for damaged archives. That of bzip2 raises OSError.
 # RuntimeError: a password, or an unknown method.  ValueError: names that cannot be decoded.
@@ -47,7 +47,7 @@ def load(path: Path, *, needs_target: bool = True) -> Arrays:
                 features, targets = (read_member(path, archive, name) for name in pair)
             group = "group" + (pair or KEYS[0])[0].removeprefix("X")
             groups = _beside(path, archive, held & {group}, math.prod(features.shape[:1]))
-            rate = _beside(path, archive, held & RATES, 1)
+            rate = _beside(path, archive, {*filter(names_sampling_rate, held)}, 1)
     except OSError as error:
         raise unreadable(path, error) from None
     except DAMAGE:

@@ -12,6 +12,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.vocabulary.ids import names_index
+from gossipfl.common.vocabulary.states import names_label
 from gossipfl.data.cells.positions import position_names, width_in
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -38,7 +40,6 @@ _NUMBERS = re.compile(rb"(\xef\xbb\xbf)?[-+.\deE,;\s]+")
 LABEL_LIKE = "changes rarely, as labels do"
 _STARTED = "with a start time"
 _CLOCK = re.compile(r"(?i)time|stamp|tick|clock|zeit|sec|^(ts|x|[mun]?s)$")
-_NO_READING = re.compile(r"(?i)label|class|target|index|id|sample|n|unnamed.*|")
 
 
 def open_recording(
@@ -163,6 +164,14 @@ def _is_clock(column: Column) -> bool:
     return bool(is_even or _CLOCK.search(column.name))
 
 
+def _names_rows(name: str, readings: Float64Array) -> bool:
+    """Whether a column numbers or labels rows. A signal that is called `sample` jumps instead."""
+    if not (names_label(name) or names_index(name)) or (readings % 1).any():
+        return False
+    jumps = int(np.count_nonzero(~np.isin(np.diff(readings), (0, 1))))
+    return 2 * jumps < len(readings)
+
+
 def _doubt(column: Column, has_label: bool) -> str:
     """Why a column is probably no channel, or "".  has_label: whether another one has labels."""
     if column.missing.all():
@@ -173,9 +182,9 @@ def _doubt(column: Column, has_label: bool) -> str:
         return "mostly empty"
     if reason := counting(column):
         return reason
-    if _NO_READING.fullmatch(column.name):
-        return "by its name"
     known = column.values[~column.missing]
+    if not column.name or _names_rows(column.name, known):
+        return "by its name"
     changes = np.count_nonzero(np.diff(known))
     if changes <= (len(known) >= 1000):  # the second of a clock can change once
         return CONSTANT

@@ -4,16 +4,16 @@ import re
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
+from gossipfl.common.vocabulary.signals import names_sampling_rate
 from gossipfl.data.recordings.wav import CHANNELS_MAX
 from gossipfl.data.table import Table, number_column
 from gossipfl.errors import DataError
 
-_RATE: Final = re.compile(r"(?i)(.*\.)?(fs|sr|rate|sampl\w*(rate|freq\w*))")
 # Structs and cells that are nested deeper, or have more elements, are not searched.
 DEPTH_MAX = 8
 ELEMENTS_MAX = 1024
@@ -111,7 +111,8 @@ def _only_rises(samples: NDArray[Any]) -> bool:
 
 def _rate_hz(matrices: Arrays) -> float:
     """The sampling rate that a single number gives by its name, or 0."""
-    names = [name for name in matrices if _RATE.fullmatch(name) and matrices[name].size == 1]
+    single = [name for name in matrices if matrices[name].size == 1]
+    names = [name for name in single if names_sampling_rate(name.rpartition(".")[2])]
     if not names:
         return 0.0
     # Beside another name, "rate" is the speed of a shaft.

@@ -11,6 +11,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
+from gossipfl.common.vocabulary.states import names_label
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
@@ -28,7 +29,6 @@ ROWS_MIN: Final = 16
 PROBED: Final = 4
 # Larger files are not searched for blank lines.
 BYTES_MAX: Final = 2**26
-_LABEL = re.compile(r"(?i)label|class|target|activity|gesture")
 
 
 @attrs.frozen
@@ -134,7 +134,7 @@ def label_column(
                 )
             return found.name
         for each in () if asked else filter(_is_like_labels, table.columns):
-            if _LABEL.fullmatch(each.name):
+            if names_label(each.name):
                 return each.name
     return ""
 

@@ -5,14 +5,12 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.signals import sensor_in
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import SOURCES_MAX
 
 Fields = Mapping[str, str]
-_SENSOR: Final = re.compile(
-    r"(?i)(?<![a-z])(acc(?=el|[^a-z]|$)|gyr|magnet|gravity|orientation|baromet|compass)"
-)
 _OF_PATH: Final = re.compile(r"(name|folder)[0-9]+")
 
 
@@ -22,7 +20,7 @@ def shared_words(files: Sequence[Fields], given: FileFormat) -> tuple[str, ...]:
     found = (
         text
         for name, text in files[0].items()
-        if _OF_PATH.fullmatch(name) and (_SENSOR.search(text) or find_name(name, chosen))
+        if _OF_PATH.fullmatch(name) and (sensor_in(text) or find_name(name, chosen))
         if all(each.get(name, "").casefold() == text.casefold() for each in files)
     )
     return tuple(dict.fromkeys(found))[:SOURCES_MAX]
@@ -30,7 +28,7 @@ def shared_words(files: Sequence[Fields], given: FileFormat) -> tuple[str, ...]:
 
 def chooses_sensor(where: Sequence[tuple[str, str]]) -> bool:
     """Whether the user has said which sensor's files count."""
-    return any(_SENSOR.search(text) for _, text in where)
+    return any(sensor_in(text) for _, text in where)
 
 
 def like_training(files: Mapping[int, Fields], words: Sequence[str]) -> tuple[list[int], list[str]]:
@@ -40,7 +38,7 @@ def like_training(files: Mapping[int, Fields], words: Sequence[str]) -> tuple[li
     """
     places = [*files]
     notes = list[str]()
-    sensors = [each for each in words if _SENSOR.search(each)]
+    sensors = [each for each in words if sensor_in(each)]
     counts = {place: _count(fields, sensors) for place, fields in files.items()}
     if most := max(counts.values()):
         places = [place for place in places if counts[place] == most]
@@ -63,7 +61,7 @@ def like_training(files: Mapping[int, Fields], words: Sequence[str]) -> tuple[li
 
 def several_sensors(files: Sequence[Fields], target: Sequence[str]) -> list[str]:
     """A hint if the names of captures show several sensors, and these are not the classes."""
-    sensors = {found[0].lower() for x in files if (found := _SENSOR.search(x["name0"]))}
+    sensors = {sensor_in(x["name0"]) for x in files} - {""}
     if len(sensors) < 2:
         return []
     name, text = next(filter(None, map(_sensor_field, files)))
@@ -76,7 +74,7 @@ def several_sensors(files: Sequence[Fields], target: Sequence[str]) -> list[str]
 
 
 def _sensor_field(fields: Fields) -> tuple[str, str] | None:
-    own = (x for x in fields.items() if _OF_PATH.fullmatch(x[0]) and _SENSOR.search(x[1]))
+    own = (x for x in fields.items() if _OF_PATH.fullmatch(x[0]) and sensor_in(x[1]))
     return min(own, key=lambda each: not each[0].startswith("name"), default=None)
 
 

@@ -5,7 +5,24 @@ from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, Literal
 
+from gossipfl.common.vocabulary.diagnostics import (
+    is_cell_voltage,
+    names_board,
+    names_cell,
+    names_cell_voltage,
+    names_check,
+    names_logger,
+    names_storage_system,
+)
+from gossipfl.common.vocabulary.ids import may_name_message_id, names_message_id
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.secrets import names_secret
+from gossipfl.common.vocabulary.senders import names_origin
+from gossipfl.common.vocabulary.settings import (
+    names_log,
+    names_setting,
+    names_settings,
+)
 from gossipfl.data.cells.units import find_unit, unit_of_name
 from gossipfl.data.records.values import read_value
 
@@ -37,28 +54,6 @@ _DATE: Final = re.compile(
     r"|(?:[A-Z][a-z]+,? )?(?:\d\d?[ -])?(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]*"
     r"[ -]+\d+\b.*\d\d"
 )
-_SECRET: Final = re.compile(
-    r"(?:.* )?(?:pass ?(?:word|wd|key|phrase|code)|pwd|psk|(?:access|auth)?token|secret"
-    r"|credentials?|(?:api|app|nwk)?s?key|authorization)(?: \d+)*"
-)
-_ID: Final = re.compile(
-    r"(?:.* )?(?:r?ids?|idx|uu?id|guid|mac|eui|imei|ip|ipv[46]|serial|sn|serial ?(?:no|number)|addr"
-    r"|address|version|ver|firmware|fw|model|name|host|hostname|manufacturer|vendor|brand|b?ssid"
-    r"|units?|uom|topic|url|seq|sequence(?: number)?|crc|mic"
-    r"|checksum)|(?:device|sensor|node|client|machine|msg|message|dev|mac|meter|station)"
-    r"(?:id|eui|name|type)"
-    r"|channel|protocol|type|subtype|src|source|label|description|(?:device|sensor) (?:type|class)"
-    r"|state class|icon|major|minor|[ds]id"
-)
-# These name the sender in a message, and can name a quantity in a topic.
-_SENDER: Final = re.compile(
-    r"device|sensor|node|machine|station|location|room|site|gateway|meter|media|medium|sender"
-    r"|driver|product|board|chip|platform|hardware|owner|city|country|currency"
-)
-# These hold sentences, whose numbers are no readings.
-_PROSE: Final = re.compile(
-    r"(?:log|debug|error|\berr|warning|exception|reason)s?(?: (?:text|msg|message))?$"
-)
 _GLUED_UNIT: Final = re.compile(r"temp(?:in)?\d?([cf])$|(?:speed|gust)(mph)$|[rR]ain\w*_(in)$")
 # After these, a letter is a phase or a channel.
 _LETTERED: Final = re.compile(
@@ -73,23 +68,6 @@ _SPELLED: Final = {
     **{"hour": "h", "hr": "h", "second": "s", "sec": "s", "minute": "min", "liter": "L"},
     **dict.fromkeys(("Wpm2", "wpm2", "Wm2", "wm2"), "W/m²"),
 }
-_SETTING: Final = re.compile(
-    r"(?:.* )?(?:calibration|precision|sensitivity|timeout|interval|threshold|hysteresis"
-    r"|child lock|power on behaviou?r|qos|retain|scale ?factor)"
-)
-_SETTINGS: Final = frozenset({"config", "cfg", "configuration", "settings", "meta", "metadata"})
-_LOG: Final = frozenset({"log", "logs", "logging", "debug", "msg", "message"})
-_DIAGNOSTIC: Final = re.compile(
-    r"\b(?:up ?time|rssi|lqi|link ?quality|snr|wi ?fi|\w*heap|free (?:mem|memory|ram)|vcc|millis"
-    r"|signal (?:strength|level|quality)|(?:boot|restart|reboot|mqtt) count|f ?cnt)\b"
-    r"|\b(?:battery (?:ok|low)|low battery)$|\b(?:err|valid)$"
-)
-# In a sensor's message. A topic or an object that is called `battery` can be a storage system.
-_CELL: Final = re.compile(
-    r"(?:v ?bat+|bat+|battery)(?: (?:level|percent|percentage|pct|state|status|m ?v))?"
-)
-_CELL_VOLTAGE: Final = re.compile(r"(?:(?:bat+|battery) ?)?(?:voltage|volts?|v)")
-_CELL_MAX_V: Final = 4.5
 
 
 def why_no_reading(name: str, value: object, now_s: float = 0.0) -> str:
@@ -102,46 +80,46 @@ def why_no_reading(name: str, value: object, now_s: float = 0.0) -> str:
     if not isinstance(value, float):
         return _why_no_reading(name, "other")
     if not value >= UNIX_S_MIN:
-        return _why_no_reading(name, "number")
+        return _why_no_reading(name, "fraction" if value % 1 else "number")
     last = name.rpartition(".")[2]
     is_time = last.isdecimal() and _is_time_cell(last, value, now_s)
     return _why_no_reading(name, "date" if is_time else "large")
 
 
 @lru_cache(2048)
-def _why_no_reading(name: str, kind: Literal["number", "large", "text", "date", "other"]) -> str:
+def _why_no_reading(
+    name: str, kind: Literal["number", "fraction", "large", "text", "date", "other"]
+) -> str:
     """kind: of the value. A large number can be a Unix time."""
     *before, last = name.split(".")
     words = name_words(last)
-    if _SECRET.fullmatch(
-        name_words(f"{before[-1]} {last}") if before and last.isdigit() else words
-    ):
+    if names_secret(name):
         return SECRET
     is_large = kind == "large"
-    is_number = is_large or kind == "number"
+    is_number = is_large or kind in ("number", "fraction")
     is_text = kind == "text"
     if kind == "date" or _TIME.fullmatch(words) or (is_large and _TIME_IF_LARGE.fullmatch(words)):
         return TIME
-    is_sender = _SENDER.fullmatch(words) if is_text else is_large and words == "to"
+    is_sender = names_origin(last) if is_text else is_large and words == "to"
     is_tag = is_text and last.isdecimal() and before[-1:] == ["tags"]
     # Beside its extensions, the main unit of a battery is called `host`.
-    if is_sender or is_tag or (_ID.fullmatch(words) and not (is_number and words == "host")):
+    is_measured = kind == "fraction" or (is_number and words == "host")
+    if (
+        is_sender
+        or is_tag
+        or names_message_id(last)
+        or (may_name_message_id(last) and not is_measured)
+    ):
         return ID
-    if _SETTING.fullmatch(words) or not _SETTINGS.isdisjoint(map(str.lower, (*before, last))):
+    if names_setting(last) or any(map(names_settings, (*before, last))):
         return SETTING
-    return LOG if words in _LOG and not is_number else ""
+    return LOG if names_log(last) and not is_number else ""
 
 
 def _is_time_cell(place: str, number: float, now_s: float) -> bool:
     """A list begins with its time, also if that clock is wrong. Other cells must follow ours."""
     seconds = next((s for k in range(4) if (s := number / 1000**k) < _UNIX_S_MAX), 0.0)
     return seconds >= UNIX_S_MIN and (place == "1" or abs(seconds - now_s) < _CLOCKS_APART_S)
-
-
-@lru_cache(1024)
-def is_prose(name: str) -> bool:
-    """Whether a name is that of a log or of an error message."""
-    return bool(_PROSE.search(name_words(name.rpartition(".")[2])))
 
 
 def unit_of_key(name: str, beside: Collection[str] = ()) -> str:
@@ -172,26 +150,24 @@ def unit_of_key(name: str, beside: Collection[str] = ()) -> str:
 
 def is_diagnostic(name: str, value: object, beside: Collection[str]) -> bool:
     """Whether a value describes the sensor itself.  beside: the keys of its message."""
-    if (is_certain := _names_diagnostic(name)) is not None:
+    is_fraction = isinstance(value, float) and value % 1 > 0
+    if (is_certain := _names_diagnostic(name, is_fraction)) is not None:
         return is_certain
-    words = name_words(name.rpartition(".")[2])
-    others = [name_words(key.rpartition(".")[2]) for key in beside]
-    if any(re.search(r"\b(?:power|current|soc|grid|solar|pv)$", each) for each in others):
+    key = name.rpartition(".")[2]
+    others = [other.rpartition(".")[2] for other in beside]
+    if any(map(names_storage_system, others)):
         return False
-    if _CELL.fullmatch(words):
-        return not isinstance(value, float) or 0 <= value <= 100 or _is_cell(value)
-    has_cell = "bat" in words or any(map(_CELL.fullmatch, others))
-    return has_cell and isinstance(value, float) and _is_cell(value)
+    if names_cell(key):
+        return not isinstance(value, float) or 0 <= value <= 100 or is_cell_voltage(value)
+    has_cell = "bat" in key.lower() or any(map(names_cell, others))
+    return has_cell and isinstance(value, float) and is_cell_voltage(value)
 
 
 @lru_cache(1024)
-def _names_diagnostic(name: str) -> bool | None:
+def _names_diagnostic(name: str, is_fraction: bool) -> bool | None:
     """None for a battery or a voltage, where the message decides."""
-    if _DIAGNOSTIC.search(name_words(" ".join(name.split(".")[-2:]))):
+    end = " ".join(name.split(".")[-2:])
+    if names_logger(end) or names_board(end) or (names_check(end) and not is_fraction):
         return True
-    words = name_words(name.rpartition(".")[2])
-    return None if _CELL.fullmatch(words) or _CELL_VOLTAGE.fullmatch(words) else False
-
-
-def _is_cell(volts: float) -> bool:
-    return 0 < volts <= _CELL_MAX_V or 1000 <= volts <= 1000 * _CELL_MAX_V
+    key = name.rpartition(".")[2]
+    return None if names_cell(key) or names_cell_voltage(key) else False

@@ -22,6 +22,7 @@ from typing import Final
 from attrs import Factory, define, frozen
 
 from gossipfl.common.addresses import Address
+from gossipfl.common.vocabulary.senders import IN_LINES
 from gossipfl.data.cells.content import content_of, is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.units import find_unit
@@ -42,7 +43,6 @@ from gossipfl.data.records.cells import (
 from gossipfl.data.records.keys import TIME, why_no_reading
 from gossipfl.data.records.lines.influx import INTEGER, LENGTH_MAX, split_protocol
 from gossipfl.data.records.lines.logs import is_board_message, leading_time
-from gossipfl.data.records.lines.names import KEYS
 from gossipfl.data.records.lines.pairs import Pair, find_pairs, split_values
 from gossipfl.data.records.lines.reader import LineReader
 from gossipfl.data.records.readings import Sensor, Value
@@ -223,7 +223,7 @@ def _read_lines(
         # A port also finds a time that no blank follows.
         if time := max(written.get("time", ""), leading_time(line), key=len):
             written["time"] = time
-        kept = {"time", *KEYS, *found.left_out}
+        kept = {"time", *IN_LINES, *found.left_out}
         others = {name: x for name, x in written.items() if name.rpartition(".")[2] in kept}
         # The written cell has the words of a switch, which can be classes.
         readings = {name: written.get(name, cell) for name, cell in found.cells.items()}

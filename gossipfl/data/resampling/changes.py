@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.listing import count_of, first_names
 from gossipfl.common.time_units import HOUR_S
+from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.wallclock import usual_step
@@ -32,13 +33,6 @@ from gossipfl.data.resampling.strays import on_wrong_times, sound_rows
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError, TooFewRows
 
-_NAMES: Final = ("entity_id", "_field", "field", "entity", "variable", "parameter", "metric")
-_MORE_NAMES: Final = (
-    *("sensor", "sensor_id", "channel", "signal", "item", "topic", "series", "statistic_id"),
-    *("key", "name", "type"),
-)
-# In InfluxDB, Home Assistant stores numbers as `value`, and words as `state`.
-_VALUES: Final = ("_value", "value", "state", "val", "reading", "wert", "payload", "mean")
 _ALWAYS: Final = ("entity_id", "_field")  # only logs of changes have columns with these names
 ROW_S: Final = 300.0
 MADE_INTO: Final = "made into"
@@ -75,15 +69,16 @@ def find_roles(
     target: column to predict.  others: input columns. A table that has one of them is not a log.
     """
     known = {name_key(name): name for name in header}
-    name = next((known[each] for each in (*_NAMES, *_MORE_NAMES) if each in known), None)
-    value = next((known[each] for each in _VALUES if each in known), None)
+    name = key_of_quantity(known, "log")
+    value = key_of_value(known, "log")
     if name is None or value is None:
         return None
-    if name_key(name) in _ALWAYS:
-        return Roles(name, value)
+    roles = Roles(known[name], known[value])
+    if name in _ALWAYS:
+        return roles
     names = Names(header)
     wanted = [each for each in (target, *(others or ())) if each is not None]
-    return Roles(name, value) if wanted and not any(map(names.find, wanted)) else None
+    return roles if wanted and not any(map(names.find, wanted)) else None
 
 
 def widen(
@@ -215,7 +210,7 @@ def _series(table: Table, roles: Roles) -> _Series:
     rows = int((codes >= 0).sum())
     for tag in table.columns:
         plain = tag.kind == "words" and tag.name not in ("", roles.name, roles.value)
-        plain = plain and name_key(tag.name) not in _VALUES  # for example `state` beside `value`
+        plain = plain and not key_of_value([name_key(tag.name)], "log")  # `state` beside `value`
         # A tag that is constant for each name does not distinguish series.
         if plain and not _follows(tag.values, codes):
             has_name = codes >= 0

@@ -6,7 +6,6 @@ Readings are resampled in elapsed time, and only the edges of the slots follow t
 hour that summer time repeats does not double an amount.
 """
 
-import re
 from datetime import tzinfo
 from typing import Final
 
@@ -15,15 +14,11 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.measurements import names_sun
 from gossipfl.data.cells.wallclock import elapsed
 from gossipfl.data.cells.zones import local_offsets, standard_offset, utc_offsets
 from gossipfl.data.resampling.signal import Signal
 
-_SUN: Final = re.compile(
-    r"\b(?:solar\w*|pv\d*|photovolta\w+|sun|sunshine|sonne\w*|irradia\w+|\w*radiation|ghi"
-    r"|\w*strahlung)\b"
-)
 # Shares of the daily peak: at most at night, and at the first and the last hour of daylight.
 NIGHT_MAX = 0.02
 DAWN_MAX = 0.3
@@ -89,7 +84,7 @@ class Clock:
 
 def follows_sun(name: str, signal: Signal, clock: Clock) -> bool:
     """Whether a column is named like solar power, or rises and falls like it."""
-    if _SUN.search(name_words(name)):
+    if names_sun(name):
         return True
     first, edges = clock.slots(HOUR_S, signal.starts[0], signal.ends[-1])
     means = signal.means(edges)

@@ -9,21 +9,13 @@ import numpy as np
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.names import any_word, name_words
+from gossipfl.common.vocabulary.long_tables import may_name_quantity, names_quantity
+from gossipfl.common.vocabulary.senders import names_machine, names_no_machine
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
-_MACHINES: Final = any_word(
-    "machine|asset|equipment|device|room|line|plant|station|site|location|point|anlage|maschine"
-)
-_NO_MACHINES: Final = any_word(
-    "lot|batch|charge|shift|schicht|operator|analyst|user|instrument|method|rep|replicate|run|lab"
-    "|repeat|repetition|duplicate|determination|aliquot|trial"
-)
-_QUANTITIES: Final = any_word("parameter|analyte|analysis|test|property|quantity|component")
-_MEASURED: Final = any_word("parameter|analyte|property")
 _DATE: Final = re.compile(r"(?:19|20)\d\d(?:[-_.]?\d\d)+")
 _SHOWN: Final = 4
 # More texts are the names of samples.
@@ -46,13 +38,12 @@ def choose_quantity(columns: Sequence[Column], target: str) -> tuple[Column, lis
 def check_one_quantity(columns: Sequence[Column], target: str) -> None:
     """For a column of values that does not name the target. Raises DataError."""
     for column in columns:
-        heading = name_words(column.name)
         names = first_names(column.words, _SHOWN)
-        if _QUANTITIES.fullmatch(heading) and len(column.words) > 1:
+        if may_name_quantity(column.name) and len(column.words) > 1:
             raise DataError(f"which of {names} is {target}? Call it so in {column.name!r}")
         # A laboratory can export a file for each quantity. A single test may be the method.
         is_named = any(belongs(word, target) for word in column.words)
-        if _MEASURED.fullmatch(heading) and column.words and not is_named:
+        if names_quantity(column.name) and column.words and not is_named:
             raise DataError(f"is {names} the same as {target}? Then call it so in {column.name!r}")
 
 
@@ -64,7 +55,7 @@ def choose_machine(
     columns: of words, in the order of time.  names: the most reliable first.
     Raises DataError if the file has other machines, and no name says which is meant.
     """
-    columns = [column for column in columns if not _NO_MACHINES.search(name_words(column.name))]
+    columns = [column for column in columns if not names_no_machine(column.name)]
     for name in names:
         for column in columns:
             is_remark = 2 * column.missing.sum() > len(column)
@@ -95,7 +86,7 @@ def _texts_of(name: str, column: Column) -> list[str]:
     texts = []
     for word in column.words if len(column.words) <= _NAMES_MAX else ():
         is_short = len(word) < 2 or not any(map(str.isalpha, word))
-        is_equal = word.casefold() == name.casefold() and _MACHINES.search(name_words(column.name))
+        is_equal = word.casefold() == name.casefold() and names_machine(column.name)
         if is_equal or belongs(name, f"{column.name} {word}" if is_short else word):
             texts.append(word)
     longest = max(texts, key=len, default="")
@@ -107,7 +98,7 @@ def _has_several_machines(column: Column) -> bool:
     if len(column.words) < 2:
         return False
     first, second = column.words[:2]
-    if _MACHINES.search(name_words(column.name)):
+    if names_machine(column.name):
         return len(column.words) < len(column) or not first.isdecimal()  # lines can be numbered
     turns = int(np.count_nonzero(np.diff(column.values)))
     return first[:1].isalpha() and is_of_sibling(second, first) and turns > 2 * len(column.words)

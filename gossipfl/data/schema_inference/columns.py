@@ -9,8 +9,8 @@ import numpy as np
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
+from gossipfl.data.cleaning.identifiers import is_personal
 from gossipfl.data.cleaning.left_out import as_chosen
-from gossipfl.data.cleaning.personal import is_personal
 from gossipfl.data.cleaning.survey import FIXED_POSITION, TOTAL, Finding
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat

@@ -1,26 +1,16 @@
 """Labels that mark only faults. Their empty cells mean normal operation."""
 
-import re
 from shlex import quote
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.conditions import mentions_fault, suggests_normal
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling, spelling_of
 from gossipfl.data.table import Column, Table
 
 EMPTY_SHARE: Final = 0.5
-NORMAL: Final = {
-    *("ok", "okay", "good", "normal", "healthy", "fine", "none", "no", "false", "0", "nominal"),
-    *("working", "running", "gut", "keine", "kein", "nein", "io"),
-}
-NEGATIONS: Final = {"no", "not", "kein", "keine", "nicht"}
-FAULT: Final = re.compile(
-    r"fault|fail|error|alarm|alert|anomal|defect|damage|incident|problem|leak|clog|broken|worn"
-    r"|overheat|overload|attack|fehler|störung|stoerung|defekt|panne|défaut|fallo|storing"
-)
 # Quantiles between which the readings of a class are.
 RANGE: Final = 0.05, 0.95
 CLASS_ROWS_MIN: Final = 8
@@ -53,9 +43,9 @@ def only_faults(table: Table, target: str) -> tuple[str, str]:
         return "", ""
     labels, places = labels_of(column)
     used = [labels[place] for place in np.unique(places[places >= 0])]
-    if any(map(means_normal, used)):
+    if any(map(suggests_normal, used)):
         return "", ""
-    is_named = bool(FAULT.search(name_key(" ".join((target, *used)))))
+    is_named = mentions_fault(" ".join((target, *used)))
     signs = is_named + _are_events(places) + _are_unlike(table, places, column)
     shown = ", ".join(used[:4]) + (", ..." if len(used) > 4 else "")
     normal = "0" if column.kind == "numbers" else "ok"
@@ -72,14 +62,6 @@ def only_faults(table: Table, target: str) -> tuple[str, str]:
         f"mean normal, add --fill {quote(f'{target}={normal}')}. On a running cluster, "
         "`gossipfl label` teaches faults without such a column"
     )
-
-
-def means_normal(label: str) -> bool:
-    """`no fault` and `normal operation` do, unlike `no cooling` and `not working`."""
-    words = re.split(r"[\s_-]+", name_key(label))
-    if len(words) > 1 and words[0] in NEGATIONS:
-        return bool(FAULT.search(name_key(label)))
-    return bool(NORMAL.intersection(words))
 
 
 def _are_events(places: NDArray[np.int64]) -> bool:

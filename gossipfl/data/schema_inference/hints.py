@@ -1,6 +1,5 @@
 """Remarks on what a model can learn from a file, but what is probably not meant."""
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Final
@@ -8,6 +7,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.senders import names_source
 from gossipfl.data.cells.zones import utc_offsets
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.survey import TOTAL, Finding
@@ -27,11 +27,6 @@ SHARED_SHARE: Final = 0.5
 # name, and in one that is named like a source.
 TURNS_SHARE: Final = 0.9
 NAMED_TURNS_SHARE: Final = 0.1
-_SOURCE: Final = re.compile(
-    r"((device|sensor|node|room|station|machine|meter|host|location|site)[ _.-]?(id|name|no)?"
-    r"|id|name|topic|mac|serial)",
-    re.IGNORECASE,
-)
 # Smallest correlation of an input that follows from the target, up to rounding.
 CORRELATION: Final = 0.998
 ROWS_MIN: Final = 30
@@ -156,7 +151,7 @@ def _taking_turns(findings: Sequence[Finding]) -> str:
     """The column that names several sources which write at different times, or ""."""
     for finding in findings:
         column = finding.column
-        is_named = _SOURCE.fullmatch(finding.name)
+        is_named = names_source(finding.name)
         if column.kind == "words" or (is_named and column.kind == "numbers"):
             values = column.values[~column.missing]
             if 2 * len(values) < len(column):  # rare events, and not the source of each row

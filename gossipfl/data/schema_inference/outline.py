@@ -1,6 +1,6 @@
 """Describes the columns of a table, so that an operator can define a model without its rows.
 
-An outline holds only what may leave an unprotected device. See `cleaning/personal.py` for texts,
+An outline holds only what may leave an unprotected device. See `vocabulary/people.py` for texts,
 and `cleaning/left_out.py` for columns. Offers and requests are made from outlines, after
 `cluster/hiding.py` has given their texts opaque names.
 """
@@ -17,8 +17,7 @@ from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.common.vocabulary.positions import is_coordinate
 from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.identifiers import has_identifiers
-from gossipfl.data.cleaning.personal import is_personal
+from gossipfl.data.cleaning.identifiers import has_identifiers, is_personal
 from gossipfl.data.cleaning.survey import Finding, is_flag, survey, used_words
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.kinds import ColumnKind

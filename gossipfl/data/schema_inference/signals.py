@@ -1,6 +1,5 @@
 """Recognises fast signals in new tables and arrays, whose single rows say little."""
 
-import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -8,6 +7,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.vocabulary.senders import names_recording
+from gossipfl.common.vocabulary.signals import names_signal
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -29,16 +30,7 @@ SERIES_MIN: Final = 20
 SERIES_ROWS: Final = range(8, 1025)
 # Rows of the pieces in which oscillation is measured.
 PIECE: Final = 512
-_GROUP: Final = re.compile(
-    r"(recording|record|file|clip|take|trial|run|session|experiment|exp|series|segment|sequence|"
-    r"group|subject|user|person|participant|patient|wearer|machine|device|bearing|motor|pump|unit)"
-    r"[ _.-]?(id|name|no|nr|number)?|id",
-    re.IGNORECASE,
-)
 _STEPS: Final = ("time", "t", "step", "timestep", "sample", "measurement_number")
-_SIGNAL: Final = re.compile(
-    r"vib|acc|gyr|emg|ecg|eeg|ekg|audio|sound|signal|wave|\bmic|^[agm]?_?[xyz]$", re.IGNORECASE
-)
 
 
 @attrs.frozen(kw_only=True)
@@ -106,7 +98,7 @@ def _find_series(
     begin anew.
     """
     label = table.find(targets[0]) if len(targets) == 1 else None
-    ids = [c for c in table.columns if _GROUP.fullmatch(c.name) and c is not label]
+    ids = [c for c in table.columns if names_recording(c.name) and c is not label]
     if label is None or not ids or not (label.kind == "words" or is_numbered(label)):
         return None
     clock = join_clock(table)[1]
@@ -191,7 +183,7 @@ def _groups(columns: Sequence[Column]) -> tuple[str, ...]:
     """The columns that name the source of many rows, those with the fewest names first."""
     counts = {}
     for column in columns:
-        is_named = _GROUP.fullmatch(column.name.strip()) or has_identifiers(column)
+        is_named = names_recording(column.name) or has_identifiers(column)
         if (is_named or width_in(column.name)) and column.kind != "times":
             names = np.unique(column.values[~column.missing])
             is_rare = len(changes(column.values)) * ROWS_USUAL < len(column)
@@ -225,7 +217,7 @@ def _count_signs(
     pieces = np.stack([each.values[firsts[:, None] + np.arange(rows)] for each in columns])
     pieces = np.nan_to_num(pieces.astype(np.float64))
     oscillates = bool((np.median(_lowest_correlation(pieces), 1) < -max(0.2, 4 / rows**0.5)).any())
-    is_named = 2 * sum(bool(_SIGNAL.search(each.name)) for each in columns) > len(columns)
+    is_named = 2 * sum(names_signal(each.name) for each in columns) > len(columns)
     if not (oscillates or is_named) or labels is None:
         return oscillates + (oscillates and is_named)
     # The levels of the classes are alike, so single rows could hardly tell them apart.

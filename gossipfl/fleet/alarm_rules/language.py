@@ -28,7 +28,7 @@ from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.suggestion import is_misspelt
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.names import key_of, name_key
 from gossipfl.data.cells.numbers import NumberParser
 from gossipfl.data.cells.words import FLAGS, is_missing
 from gossipfl.data.streaming.signals import state_code
@@ -37,7 +37,7 @@ from gossipfl.fleet.alarm_rules.subjects import Subjects
 from gossipfl.tasks.anomaly_detection.live import CONDITION, NORMAL, UNUSUAL
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 from gossipfl.tasks.teaching.labels import Fault
-from gossipfl.tasks.teaching.words import is_word, key_of
+from gossipfl.tasks.teaching.words import is_word
 
 LENGTH_MAX: Final = 200
 # Of one machine. Released viewers read this many, and a report must have room for each text twice.

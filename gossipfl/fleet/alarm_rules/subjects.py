@@ -9,6 +9,7 @@ from attrs import Factory, frozen
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import shortened
 from gossipfl.common.suggestion import is_misspelt, suggest
+from gossipfl.common.vocabulary.answers import answer_of
 from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.opaque_texts import find_text, is_opaque
 from gossipfl.data.cells.units import unit_of_name
@@ -19,8 +20,6 @@ from gossipfl.tasks.live.targets import Targets
 
 # Columns of these kinds have numbers that can have a limit.
 _MEASURED: Final = ("number", "flag")
-# Of two classes, the one that means that the target applies, as in a column `fault`.
-_YES: Final = ("1", "yes", "true")
 # Characters of a message that lists names.
 _SHOWN_MAX: Final = 300
 
@@ -159,7 +158,7 @@ def _of_task(manifest: Manifest, has_readings: bool, own: Mapping[str, Measure] 
 
 def _classes_of(targets: Targets) -> dict[str, tuple[str, str]]:
     """The classes, and targets that are a question with the answer yes."""
-    yes = [label for label in targets.classes if label.casefold() in _YES]
+    yes = [*filter(answer_of, targets.classes)]
     found = {}
     if len(targets.classes) == 2 and yes:
         found = {name: (name, yes[0]) for name in targets.names}

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from attrs import evolve
 
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.fleet.alarm_rules.board import Board, Change, Step, without_flood
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.lapse import Lapse
@@ -27,7 +28,6 @@ from gossipfl.monitoring.alarms.watching import Watching
 from gossipfl.runtime.file_watch import FileWatch
 from gossipfl.runtime.service import Run
 from gossipfl.tasks.teaching.labels import Fault
-from gossipfl.tasks.teaching.words import key_of
 
 if TYPE_CHECKING:
     from gossipfl.monitoring.alarms.live import LiveReadings

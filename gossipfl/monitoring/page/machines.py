@@ -8,7 +8,8 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.listing import NAMES_MAX, count_of, join_names
-from gossipfl.common.vocabulary.names import split_unit, without_unit
+from gossipfl.common.vocabulary.answers import answer_of
+from gossipfl.common.vocabulary.names import key_of, split_unit, without_unit
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.colours import WELL, meaning_of
 from gossipfl.fleet.view import Condition, DeviceView, FleetView, Silent
@@ -19,7 +20,6 @@ from gossipfl.tasks.live.deviations import describe_change, finding_of
 from gossipfl.tasks.live.predictions import Prediction, reading
 from gossipfl.tasks.live.registry import maker_of
 from gossipfl.tasks.teaching.labels import Fault
-from gossipfl.tasks.teaching.words import key_of
 
 # States, alarms and lasting changes in the sentence. Further ones are a number.
 STATES_MAX: Final = 3
@@ -34,9 +34,6 @@ SURE_MIN: Final = 0.6
 _TEXT_MAX: Final = 40
 # The end of "clogged for 10 min". The time since then says more.
 _HOLDING: Final = re.compile(r" for [\d.]+ ?\w+$")
-# Classes that answer a question, which is the name of their target.
-_ABSENT: Final = {"0", "no", "false"}
-_ANSWERS: Final = {*_ABSENT, "1", "yes", "true"}
 _PAST: Final = {"is": ("was", "were"), "has": ("had", "had"), "shows": ("showed", "showed")}
 # A pump is clogged, leaking or dry. It shows cavitation, and all words that can be nouns.
 _ADJECTIVE: Final = re.compile(r"\w+(ed|ing|en|ty)|dry|wet|hot|cold|low|high|full|stuck|bad", re.I)
@@ -242,7 +239,9 @@ def _state_of(predictions: Sequence[Prediction], names_states: bool, day: str) -
         return _State(*_PAST[state.one], text, state.is_usual)
     if len(predictions) > 1:
         present = [
-            _shorten(each.target) for each in predictions if each.label not in {*_ABSENT, None}
+            _shorten(each.target)
+            for each in predictions
+            if each.label is not None and answer_of(each.label) is not False
         ]
         return _State("has", "have", join_names(present) or "no label")
     if predictions[0].is_learning:
@@ -268,7 +267,7 @@ def _state_of(predictions: Sequence[Prediction], names_states: bool, day: str) -
 
 
 def _is_word(label: str) -> bool:
-    return label[:1].isalpha() and label.casefold() not in _ANSWERS
+    return label[:1].isalpha() and answer_of(label) is None
 
 
 def _describe_state(state: _State, devices: Sequence[DeviceView], now_s: float) -> str:

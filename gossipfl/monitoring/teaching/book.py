@@ -5,11 +5,11 @@ from typing import Final, Self
 
 from attrs import evolve, frozen
 
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import stretch
 from gossipfl.tasks.live.predictions import Episode
 from gossipfl.tasks.teaching.labels import NORMAL, Label
-from gossipfl.tasks.teaching.words import key_of
 
 LABELS_MAX: Final = 2000
 LENGTH_MAX_S: Final = 31 * 86_400

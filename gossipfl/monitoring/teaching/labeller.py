@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gossipfl.common.listing import count_of
 from gossipfl.common.suggestion import suggest
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.monitoring.teaching.book import LENGTH_MAX_S, NAMED_MAX_S, Book, KeptLabel, event_ends
@@ -17,7 +18,7 @@ from gossipfl.runtime.environment import RunBlocking
 from gossipfl.runtime.observer import Observer
 from gossipfl.tasks.live.predictions import Episode, latest_episode
 from gossipfl.tasks.teaching.labels import NORMAL, Label
-from gossipfl.tasks.teaching.words import clean_word, key_of, near_word, spellings
+from gossipfl.tasks.teaching.words import clean_word, near_word, spellings
 
 if TYPE_CHECKING:
     from gossipfl.monitoring.machines.machine import Machine

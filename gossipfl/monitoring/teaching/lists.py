@@ -11,6 +11,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.protocol.membership.records import Id, id_of, open_statement
 from gossipfl.protocol.security.certificates import Certificate
@@ -18,7 +19,7 @@ from gossipfl.protocol.security.fields import check_size, check_whole, pack, unp
 from gossipfl.protocol.wire.teaching import EDITION_MAX, LIST_MAX, LISTS_MAX
 from gossipfl.runtime.credentials import DeviceCredentials
 from gossipfl.tasks.teaching.labels import NORMAL
-from gossipfl.tasks.teaching.words import is_word, key_of
+from gossipfl.tasks.teaching.words import is_word
 
 KIND: Final = "words"
 LESSONS_MAX: Final = 100

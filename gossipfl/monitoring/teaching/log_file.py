@@ -9,13 +9,17 @@ from attrs import frozen
 
 from gossipfl.common.files import read_bytes
 from gossipfl.common.local_time import local_time
+from gossipfl.common.vocabulary.answers import flag_of
+from gossipfl.common.vocabulary.conditions import denies_fault
+from gossipfl.common.vocabulary.names import key_of
+from gossipfl.common.vocabulary.states import names_verdict
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.spreadsheets import without_marks, write_rows
 from gossipfl.data.readers.text.written import read_rows
 from gossipfl.errors import ConfigError, DataError, StateError
 from gossipfl.monitoring.teaching.times import is_time_of_day, parse_stretch
 from gossipfl.tasks.teaching.labels import NORMAL, Label
-from gossipfl.tasks.teaching.words import WORD_MAX, clean_word, key_of
+from gossipfl.tasks.teaching.words import WORD_MAX, clean_word
 
 FILE_MAX: Final = 4 * 1024 * 1024
 # For each column: the main words of its headings, the best first, and words that can go with them.
@@ -29,14 +33,7 @@ COLUMNS: Final = {
     "start": ("start since from begin started datetime timestamp date time", _OF_TIMES),
     "end": ("end until to stop ended", _OF_TIMES),
 }
-_FLAGS: Final = {
-    **dict.fromkeys(("1", "1.0", "true", "yes", "y"), True),
-    **dict.fromkeys(("0", "0.0", "false", "no", "n"), False),
-}
 _EMPTY: Final = frozenset(("", "-", "n/a", "na", "nan", "null"))
-# Keys that say in any column that a line is normal. "Normal" itself can also be a priority.
-_NO_FAULT: Final = frozenset(("noanomaly", "nofault", "faultfree", "falsealarm", "healthy"))
-_VERDICTS: Final = ("rating", "state", "status", "condition", "health", "label", "class")
 _JSON: Final = re.compile(r'\s*[\[{]\s*[\[\]{}"]')
 _SLASHED: Final = re.compile(r"\b(\d\d?)[/-](\d\d?)[/-]\d\d")
 
@@ -181,14 +178,14 @@ def _words(
 ) -> list[str]:
     """The word of each line, or "". Flags never become words."""
     values = {at: {row[at].casefold() for row in table} - _EMPTY for at in places}
-    named = [at for at in places if values[at] - set(_FLAGS)]
+    named = [at for at in places if None in map(flag_of, values[at])]
     flags = [at for at in places if values[at] and at not in named]
     if flagged is not None:
         if not places:
             return [flagged] * len(table)
         if not flags:
             raise DataError(f"{path} has no column of flags, such as is_fail: leave out the word")
-        return [flagged if _FLAGS.get(row[flags[0]].casefold()) else "" for row in table]
+        return [flagged if flag_of(row[flags[0]]) else "" for row in table]
     if flags and not named:
         raise DataError(
             f"the column {headings[flags[0]]!a} of {path} has flags, not words: name the fault of "
@@ -204,7 +201,7 @@ def _check_all_faulty(
     """Raises DataError if a column with an unknown heading may mark lines as normal."""
     for at, heading in enumerate(headings):
         cells = {row[at].casefold() for row in table} - _EMPTY
-        has_flags = cells <= set(_FLAGS) and not all(map(_FLAGS.get, cells))
+        has_flags = {*map(flag_of, cells)} - {True} == {False}
         if at not in taken and (has_flags or any(_unnamed([heading], [x]) for x in cells)):
             raise DataError(
                 f"the column {heading[:WORD_MAX]!a} of {path} may mark lines as normal: give it "
@@ -214,8 +211,8 @@ def _check_all_faulty(
 
 def _unnamed(headings: list[str], row: list[str]) -> str:
     """NORMAL if a cell of this line without a word says so, else ""."""
-    for heading, cell in zip(map(key_of, headings), map(key_of, row), strict=False):
-        if cell in _NO_FAULT or (cell == NORMAL and heading.endswith(_VERDICTS)):
+    for heading, cell in zip(headings, row, strict=False):
+        if denies_fault(cell) or (key_of(cell) == NORMAL and names_verdict(heading)):
             return NORMAL
     return ""
 

@@ -5,11 +5,11 @@ from collections.abc import Awaitable, Callable, Iterable
 
 import attrs
 
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError, GossipFLError
 from gossipfl.fleet.words import in_zone
 from gossipfl.monitoring.teaching.labeller import Labeller
 from gossipfl.runtime.status_socket import Answer, Query
-from gossipfl.tasks.teaching.words import key_of
 
 
 def label_queries(labeller: Labeller, device: str) -> dict[str, Query]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from attrs import evolve
 
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
@@ -22,7 +23,7 @@ from gossipfl.protocol.membership.records import id_of
 from gossipfl.runtime.service import run_together
 from gossipfl.runtime.status_socket import Query
 from gossipfl.tasks.teaching.labels import Label, Recognised
-from gossipfl.tasks.teaching.words import key_of, spellings
+from gossipfl.tasks.teaching.words import spellings
 
 if TYPE_CHECKING:
     from gossipfl.monitoring.teaching.recognising import Recognising, Taught

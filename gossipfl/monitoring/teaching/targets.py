@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.conditions import means_normal
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import count_rows
@@ -14,7 +15,7 @@ from gossipfl.jobs.running import RunningJob
 from gossipfl.jobs.training.late_results import LateResults
 from gossipfl.monitoring.teaching.book import Book
 from gossipfl.tasks.teaching.labels import NORMAL, Label
-from gossipfl.tasks.teaching.words import assigned_name, means_normal
+from gossipfl.tasks.teaching.words import assigned_name
 
 if TYPE_CHECKING:
     from gossipfl.data.results.matching import Result

@@ -4,10 +4,8 @@ import re
 from typing import Any, Final
 
 from gossipfl.common.addresses import COMMAND, NETWORK_CAMERAS, Address
+from gossipfl.common.vocabulary.secrets import may_name_secret
 
-_SECRET_NAME: Final = re.compile(
-    r"(?i)pass(?!es)|pwd|token|secret|credential|.key$|^(auth|pw|pin)$"
-)
 _NUMBER_OR_SWITCH: Final = re.compile(r"(?i)true|false|[-+]?[\d.]{1,12}(e[-+]?\d+)?")
 _LOGIN_OR_QUERY: Final = re.compile(r"[@?]")
 
@@ -22,7 +20,7 @@ def may_be_secret(key: str, value: Any) -> bool:
         return True
     if key in ("run_config", "node_config"):
         name, _, text = value.partition("=")
-        return bool(_SECRET_NAME.search(name)) or not _NUMBER_OR_SWITCH.fullmatch(text)
+        return may_name_secret(name) or not _NUMBER_OR_SWITCH.fullmatch(text)
     return key in ("peer", "page_url", "mqtt") and bool(_LOGIN_OR_QUERY.search(value))
 
 
@@ -34,4 +32,4 @@ def _may_have_secret(address: Address) -> bool:
     if address.scheme == COMMAND and address.option("args"):
         return True
     names = (name for name, _ in address.options if not name.endswith("_file"))
-    return any(map(_SECRET_NAME.search, names))
+    return any(map(may_name_secret, names))

@@ -4,10 +4,11 @@ It consists of pages of 4096 bytes with entries of 32 bytes, each with a CRC. De
 readable until the chip erases their page, so they are reported too.
 """
 
-import re
 import zlib
 from collections.abc import Iterator
 from typing import Final
+
+from gossipfl.common.vocabulary.secrets import may_name_secret
 
 PAGE_BYTES: Final = 4096
 _ENTRY_BYTES: Final = 32
@@ -17,8 +18,6 @@ _VERSIONS: Final = (0xFE, 0xFF)
 _SPAN_MAX: Final = 126
 _STRING: Final = 0x21
 _BLOBS: Final = (0x41, 0x42)
-# The Wi-Fi driver of ESP-IDF stores passwords as `sta.pswd` and `ap.passwd`, and keys as `sta.pmk`.
-_SECRET: Final = re.compile(r"pswd|passw|psk|pmk|secret|token|api_?key|private", re.IGNORECASE)
 
 
 def find_in_page(page: bytes) -> Iterator[tuple[int, str]]:
@@ -37,7 +36,7 @@ def find_in_page(page: bytes) -> Iterator[tuple[int, str]]:
         if kind == _STRING or kind in _BLOBS:
             size = int.from_bytes(entry[24:26], "little")
             value = page[place + _ENTRY_BYTES :][:size]
-            if _SECRET.search(name) and value.strip(b"\0\xff"):
+            if may_name_secret(name) and value.strip(b"\0\xff"):
                 yield place, name
         place += span * _ENTRY_BYTES
 

@@ -6,12 +6,13 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from gossipfl.common.addresses import Address
+from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.measurements import names_compass
 from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
 from gossipfl.data.kinds import ColumnKind
-from gossipfl.data.resampling.inference import names_diagnostic
 from gossipfl.sources.live.driver import Sensor, TopicName, Value
 from gossipfl.sources.live.names import loose, spellings
 from gossipfl.sources.live.tracks import printable
@@ -21,12 +22,6 @@ NAME_LENGTH_MAX: Final = 120
 # can have it. Beyond this number, the other topics of a large broker are skipped.
 UNDECIDED_MAX: Final = 500
 OTHER_MACHINE: Final = "of another machine"
-_DIRECTION: Final = re.compile(r"direction|wind ?dir|richtung|heading|azimuth")
-_MEASURED: Final = re.compile(
-    r"(?:temp|temperature?|humidity|power|energy|pressure|current|state|contact|output) ?\d*$"
-    r"(?<!battery state)(?<!wifi state)"
-)
-_OF_DIAGNOSTICS: Final = ("", "share", "voltage", "duration", "level", "information", "data rate")
 
 
 class Selection:
@@ -155,13 +150,10 @@ def kind_of(sensor: Sensor, column: str, value: Value) -> ColumnKind | None:
     """The kind that the driver states, or that name, unit and first value show."""
     if sensor.kind is not None:
         return sensor.kind
-    words = name_words(column)
     quantity = quantity_of(stated_unit(sensor.unit) or unit_of_name(column))
     number = value if isinstance(value, float | int) else 0.0
-    # The power of a `wifi_plug` and the temperature of a `compost_heap` are readings.
-    is_measured = quantity not in _OF_DIAGNOSTICS or _MEASURED.search(words)
-    if sensor.unit == "dBm" or (not is_measured and names_diagnostic(words, quantity, number)):
+    if sensor.unit == "dBm" or names_diagnostic(column, quantity, number):
         return "diagnostic"
-    if quantity == "angle" or (sensor.unit in ("", "°", "deg") and _DIRECTION.search(words)):
+    if quantity == "angle" or (sensor.unit in ("", "°", "deg") and names_compass(column)):
         return "angle"
     return "total" if quantity in METERED else None

@@ -1,6 +1,5 @@
 """The table of all sensors that the addresses have shown."""
 
-import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -10,6 +9,7 @@ import msgpack
 from attrs import Factory, evolve, frozen
 
 from gossipfl.common.vocabulary.names import name_key, name_words
+from gossipfl.common.vocabulary.secrets import mentions_secret
 from gossipfl.data.cells.machines import front_end_of
 from gossipfl.data.cells.units import scale_between
 from gossipfl.data.readers.recorded import TIME
@@ -31,7 +31,6 @@ REASON_LENGTH_MAX: Final = 120
 TOO_MANY: Final = f"beyond the limit of {SENSORS_MAX} sensors"
 RENAMED: Final = "former names"
 SAMPLE_LENGTH_MAX: Final = 48
-_SECRET: Final = re.compile(r"pass|pwd|psk|token|secret|key|auth|credential|://.*@", re.IGNORECASE)
 
 Scale = tuple[float, float] | None
 # Name of their note in the recording.
@@ -71,7 +70,7 @@ class Table:
         if reason in self.left_out or len(self.left_out) < REASONS_MAX:
             names = self.left_out.setdefault(reason, {})
             if len(names) < LEFT_OUT_MAX:
-                is_shown = sample and not _SECRET.search(f"{name} {sample}")
+                is_shown = sample and not mentions_secret(f"{name} {sample}")
                 shown = printable(sample, SAMPLE_LENGTH_MAX) if is_shown else ""
                 names[printable(name, NAME_LENGTH_MAX)] = shown
 

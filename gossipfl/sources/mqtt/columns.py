@@ -1,6 +1,5 @@
 """Passes values to the sink, by the rules for retained messages and for offline devices."""
 
-import re
 import time
 from collections.abc import Callable, Collection, Iterable
 from typing import Final
@@ -8,10 +7,10 @@ from typing import Final
 import attrs
 from attrs import define
 
-from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.measurements import suggests_measurement
+from gossipfl.common.vocabulary.states import names_mode, names_occurrence
 from gossipfl.data.cells.senses import sense_of_name
 from gossipfl.data.cells.words import MISSING_NUMBERS
-from gossipfl.data.records.documents.turns import MEASURED
 from gossipfl.data.records.keys import SECRET, is_diagnostic, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
 from gossipfl.sources.live.driver import Sensor, Sink, Value
@@ -25,8 +24,6 @@ OFFLINE_MAX: Final = 20_000
 # Descriptions and scopes of one column.
 _SOURCES_MAX: Final = 40
 BAD_QUALITY: Final = "its quality is bad"
-_MODES: Final = re.compile(r"(?:mode|action|preset|program|stage|speed)$")
-_STATES: Final = re.compile(r"(?:state|status|alarm|error|fault|warning|motion|activity)$")
 _NOTHING: Final = Trait()
 _UNSET: Final = LeftOut("")
 
@@ -128,7 +125,7 @@ class Columns:
             own = Trait(unit, reason=reason) if reason or unit else _NOTHING
             own = DIAGNOSTIC if not reason and is_diagnostic(name, value, beside) else own
         column.own = own
-        column.has_words |= bool(_MODES.search(name_words(name)))
+        column.has_words |= names_mode(name)
         self._merge(column, raw)
 
     def tell(self, column: Column, origin: str, trait: Trait | None, *, exists: bool) -> None:
@@ -420,9 +417,9 @@ def _is_no_number(word: str, name: str) -> bool:
     """Whether a word, before any other value, stands for a number. Python writes `None` for one."""
     if word.lower() not in MISSING_NUMBERS:
         return False
-    words = name_words(name.rpartition(".")[2])
-    is_none = word in ("none", "NONE") and not MEASURED.search(words)
-    return not is_none and not (word.lower() == "none" and _STATES.search(words))
+    key = name.rpartition(".")[2]
+    is_none = word in ("none", "NONE") and not suggests_measurement(key)
+    return not is_none and not (word.lower() == "none" and names_occurrence(key))
 
 
 def _why_missing(raw: object) -> str:

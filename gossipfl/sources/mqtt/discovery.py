@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.common.vocabulary.causes import names_setpoint
 from gossipfl.data.cells.senses import sense_of_class, sense_of_name
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.documents.leaves import VALUES_MAX
@@ -77,10 +78,6 @@ _PROBES: Final = (
     *(("closed", "open"), ("close", "open"), ("CLOSED", "OPEN"), ("no", "yes")),
 )
 _AS_SENT: Final = "so its values are read as they are sent"
-# They explain what a machine does, so they are readings although they can be set.
-SETPOINT: Final = re.compile(
-    r"set_?point|target|(?:^|system_|hvac_|operating_)mode$", re.IGNORECASE
-)
 
 
 def route(levels: Levels) -> Route | None:
@@ -256,7 +253,7 @@ def _reason(platform: str, config: dict[str, Any], key: str) -> str:
     if _class(config) in TIMES:
         return TIME
     reason = SETTING if config.get("entity_category") == "config" else _REASONS.get(platform, "")
-    return "" if reason == SETTING and SETPOINT.search(key) else reason
+    return "" if reason == SETTING and names_setpoint(key) else reason
 
 
 def _availability(

@@ -5,9 +5,9 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, Final
 
+from gossipfl.common.vocabulary.settings import names_prose
 from gossipfl.data.records.documents.layouts import is_moment, sample_keys, time_key, unix_seconds
 from gossipfl.data.records.documents.loading import load_json
-from gossipfl.data.records.keys import is_prose
 from gossipfl.data.records.values import LeftOut
 from gossipfl.sources.mqtt.texts import unpack
 from gossipfl.sources.mqtt.wishes import Layout
@@ -59,7 +59,7 @@ def read_payload(payload: bytes, known: str = "", decimal: str = "") -> Any:
     is_object = text.startswith("{") and text.endswith("}")
     if not is_object and _CONTROLS.search(payload.rstrip(b"\0") or payload):
         return BINARY
-    is_log = is_prose(known) and not text.startswith("{")
+    is_log = names_prose(known) and not text.startswith("{")
     return text if is_log else unpack(text, known, decimal)
 
 

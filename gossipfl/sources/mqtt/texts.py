@@ -9,11 +9,12 @@ from urllib.parse import unquote_plus
 
 from attrs import frozen
 
+from gossipfl.common.vocabulary.settings import names_prose
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.records.documents.layouts import Batch
 from gossipfl.data.records.documents.leaves import VALUES_MAX, joined
 from gossipfl.data.records.documents.loading import DEPTH_MAX, TOO_DEEP, load_json
-from gossipfl.data.records.keys import SECRET, is_prose, why_no_reading
+from gossipfl.data.records.keys import SECRET, why_no_reading
 from gossipfl.data.records.lines.influx import split_protocol
 from gossipfl.data.records.lines.instruments import parse_instrument
 from gossipfl.data.records.lines.logs import MOMENT
@@ -90,7 +91,7 @@ class Opener:
 @lru_cache(1024)
 def _is_unread(name: str) -> bool:
     """Times, names and logs have numbers in them too."""
-    return bool(why_no_reading(name, 0.0)) or is_prose(name)
+    return bool(why_no_reading(name, 0.0)) or names_prose(name)
 
 
 def _numbers_in(text: str) -> Any:

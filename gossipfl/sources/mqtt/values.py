@@ -8,6 +8,7 @@ from typing import Final
 
 import attrs
 
+from gossipfl.common.vocabulary.validity import reports_failure
 from gossipfl.data.records.documents.identities import Identities
 from gossipfl.data.records.documents.layouts import is_bad_quality
 from gossipfl.data.records.documents.leaves import TOO_MANY, Leaves, Rules, flatten, joined
@@ -41,8 +42,6 @@ _SKIPPED_MAX: Final = 100
 # After this many texts in a row, binary data is noise on a line, and the topic stays one of text.
 _TEXTS_SURE: Final = 100
 _PLAIN: Final = re.compile(r"-?\d+(?:\.\d+)?|[A-Za-z]{1,12}")
-_FAILURE: Final = re.compile(r"(?i)(?<!no[ _])(?:\berr|error|fail|fault\b|time[d ]*out|exception)")
-_FINE: Final = re.compile(r"(?i)(?:no\b|no_|none|ok|false|0|$)")
 
 
 class Values:
@@ -256,17 +255,11 @@ def _replaced(topic: Topic, leaves: Leaves, document: object) -> Iterator[str]:
         parent = key.rpartition(".")[0]
         if key and (key in topic.parents or (parent in topic.columns and parent not in leaves)):
             yield key if key in topic.parents else parent  # a value for an object, or the reverse
-        elif type(raw) in (str, bool) and _is_failure(key.rpartition(".")[2], str(raw)):
+        elif type(raw) in (str, bool) and reports_failure(key.rpartition(".")[2], str(raw)):
             values = {a: read_value(b)[0] for a, b in leaves.items() if _is_below(a, parent)}
             numbers = [a for a, b in values.items() if type(b) is float and "code" not in a.lower()]
             if all(why_no_reading(each, values[each], time.time()) for each in numbers):
                 yield parent
-
-
-def _is_failure(key: str, text: str) -> bool:
-    if key in ("alive", "online", "connected"):
-        return text.lower() == "false"
-    return bool(_FAILURE.search(f"{key} {text[:100]}")) and not _FINE.match(text)
 
 
 def _ends_all(raw: object) -> bool:

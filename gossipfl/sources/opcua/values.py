@@ -7,7 +7,7 @@ from typing import Any, Final
 import numpy as np
 from asyncua import ua
 
-from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.ids import names_code
 from gossipfl.data.records.values import LeftOut, Quantity, read_value
 from gossipfl.sources.live.driver import Value
 from gossipfl.sources.opcua.browsing import Variable
@@ -18,9 +18,6 @@ FIELDS_MAX: Final = 256
 IDENTIFIER: Final = LeftOut("an identifier, not a measurement")
 _DIGITS: Final = re.compile(r"[+-]?[0-9][0-9.,]*([eE][+-]?[0-9]+)?")
 _MEASUREMENT: Final = re.compile(r"[+-]?(0|[1-9][0-9]{0,6})([.,][0-9]+([eE][+-]?[0-9]+)?)?( .*)?")
-_NAMES_ID: Final = re.compile(
-    r"\b(id|uid|sn|no|nr|\w*code|serial\w*|batch|lot|order|version|revision|firmware|\w*number)$"
-)
 _TYPE: Final = ua.VariantType
 _NUMBERS: Final = (
     *(_TYPE.SByte, _TYPE.Byte, _TYPE.Int16, _TYPE.UInt16, _TYPE.Int32, _TYPE.UInt32),
@@ -110,7 +107,7 @@ def _reading(name: str, value: Any, type: ua.VariantType) -> Reading:
 
 def _text(name: str, text: str) -> Reading:
     """Only a short plain measurement becomes a number."""
-    if _MEASUREMENT.fullmatch(text) and not _NAMES_ID.search(name_words(name)):
+    if _MEASUREMENT.fullmatch(text) and not names_code(name):
         value, unit = read_value(text)
         if isinstance(value, float):
             return Quantity(value, unit) if unit else value

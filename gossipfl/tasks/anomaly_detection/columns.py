@@ -1,6 +1,5 @@
 """Chooses the columns whose readings are forecast, to find what is anomalous without labels."""
 
-import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
 from typing import Final
@@ -10,7 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.conditions import names_events
+from gossipfl.common.vocabulary.ids import names_property
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.meters import RESTART_SHARE
 from gossipfl.data.cleaning.survey import TOTAL, Finding, is_flag, used_words
@@ -37,20 +37,6 @@ BETWEEN_MIN: Final = 0.03
 # A column that restarts more often is a cycle, and the file shows its range.
 RESTARTS_MAX: Final = 3
 NAMED_MAX: Final = 20
-# Columns with the class of the rows of a fast signal.
-LABELS: Final = ("label", "class", "condition", "fault")
-# Words in the names of columns that say which rows are anomalous.
-_EVENTS: Final = {
-    *("anomaly", "anomalies", "anomalous", "abnormal", "unusual", "outlier", "outliers", "event"),
-    *("events", "fault", "faults", "faulty", "failure", "failures", "changepoint", "attack"),
-    *("anomalie", "anomalien", "störung", "fehler", "ausfall", "label", "labels"),
-}
-# Words in the names of constants that describe a device or a file, and differ in the next one.
-_PROPERTIES: Final = {
-    *("id", "uid", "no", "nr", "serial", "mac", "address", "channel", "firmware", "fw", "version"),
-    *("lat", "latitude", "lon", "lng", "longitude", "altitude", "elevation", "device", "station"),
-    *("year", "month", "week", "day", "jahr", "monat", "tag", "run", "batch", "unit", "machine"),
-}
 
 
 @attrs.frozen
@@ -175,20 +161,16 @@ def _is_switch(column: Column) -> bool:
     return not column.offset and bool(np.isin(column.values[~column.missing], (0, 1)).all())
 
 
-def _words(column: Column) -> list[str]:
-    return re.split(r"[\W\d_]+", name_key(column.name))
-
-
 def _is_constant_reading(finding: Finding) -> bool:
     column = finding.column
-    if finding.kind != "constant" or _PROPERTIES.intersection(_words(column)):
+    if finding.kind != "constant" or names_property(column.name):
         return False
     return column.kind == "numbers" or (column.kind == "words" and is_flag(used_words(column)))
 
 
 def says_events(column: Column) -> bool:
     """Whether a column has one of two values for each row, and a name such as "anomaly"."""
-    if not _EVENTS.intersection(_words(column)):
+    if not names_events(column.name):
         return False
     if column.kind == "words":
         return len(used_words(column)) <= 2

@@ -6,6 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.common.vocabulary.states import names_condition
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import Finding, is_flag, survey, used_words
 from gossipfl.data.cleaning.timeline import Timeline
@@ -24,7 +25,6 @@ from gossipfl.data.table import Column, Table
 from gossipfl.data.transforms.picture_inputs import STATISTICS
 from gossipfl.data.windows import Windowing
 from gossipfl.tasks.anomaly_detection.columns import (
-    LABELS,
     find_scored,
     says_events,
     unscored_hints,
@@ -82,9 +82,9 @@ class AnomalyProposer(Proposer):
         return window_schema(schema)
 
     def is_channel(self, column: Column) -> bool:
-        return column.kind == "numbers" and not (
-            says_events(column) or find_name(column.name, LABELS)
-        )
+        if column.kind != "numbers" or says_events(column):
+            return False
+        return not names_condition(column.name) or bool(np.nansum(column.numbers() % 1))
 
     def followed_kinds(self, kinds: Mapping[str, ColumnKind]) -> Mapping[str, ColumnKind]:
         return kinds

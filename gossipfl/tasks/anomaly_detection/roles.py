@@ -8,7 +8,10 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.names import any_word, name_words, without_unit
+from gossipfl.common.vocabulary.causes import names_demand, names_weather
+from gossipfl.common.vocabulary.conditions import names_mishap
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.common.vocabulary.totals import names_counter, names_no_counter
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import Names
@@ -28,27 +31,6 @@ RISES_MIN: Final = 3
 RISES_BETWEEN: Final = 5
 # A direction without such a name has passed north this number of times.
 WRAPS_MIN: Final = 2
-
-
-_WEATHER: Final = any_word(
-    r"amb|ambient|outdoors?|outside|exterior|weather|oat|oa temp\w*|irradia\w+|insolation|ghi|poa"
-    r"|(?:solar|global) radiation|wind|windspeed|ws|gusts?|rain|rainfall|precip|precipitation"
-    r"|au(?:ss|ß)en\w*|umgebung\w*|wetter|\w*einstrahlung|windgeschwindigkeit|regen|buiten\w*"
-)
-_WANTED: Final = any_word(
-    r"set ?points?|set ?temp\w*|setpt|stpt|sp|target|desired|commanded|command|cmd|demand"
-    r"|occupancy|occupied|soll\w*|\w+soll|\w*sollwert"
-)
-_COUNTER: Final = any_word(
-    r"hours?|hrs|run ?time|starts|cycles|counts?|counter|odometer|\w*stunden|\w*laufzeit"
-    r"|\w*zähler|minute|weekday|day of (?:week|year)"
-)
-# A rise of these is news, also if they never fall.
-_MISHAPS: Final = any_word(r"(?:error|fault|alarm|failure|trip|leak|drop|fehler|störung)\w*")
-_MEASURES: Final = any_word(
-    r"temp\w*|pressure|level|tank|humidity|vibration|current|voltage|power|flow|speed|weight|wear"
-    r"|thickness|\w*druck|\w*stand"
-)
 
 
 def named_roles(schema: Schema, sensitivity: Sensitivity) -> dict[str, str]:
@@ -77,10 +59,9 @@ def find_roles(
     named: see `named_roles`.
     """
     names = scored_names(schema)
-    words = [name_words(name) for name in names]
     ignored = np.array([_is_ignored(schema, name, lanes[:, at]) for at, name in enumerate(names)])
-    weather = np.array([bool(_WEATHER.search(each)) for each in words])
-    causes = np.array([bool(_WANTED.search(each)) for each in words])
+    weather = np.array([*map(names_weather, names)])
+    causes = np.array([*map(names_demand, names)])
     causes |= weather & (weather.mean() <= WEATHER_MAX)
     if (causes | ignored)[: len(schema.target)].all():  # then these are what the owner watches
         causes[:], ignored = False, ignored & ~ignored[: len(schema.target)].all()
@@ -95,7 +76,7 @@ def guessed_weather(schema: Schema, causes: Columns, named: Mapping[str, str]) -
     """The causes that are no set points, and whose role the owner has not given."""
     names = scored_names(schema)
     guessed = (place for place in causes if names[place] not in named)
-    return tuple(place for place in guessed if not _WANTED.search(name_words(names[place])))
+    return tuple(place for place in guessed if not names_demand(names[place]))
 
 
 def roles_sentence(schema: Schema, causes: Columns, ignored: Columns) -> str:
@@ -113,17 +94,16 @@ def roles_sentence(schema: Schema, causes: Columns, ignored: Columns) -> str:
 def names_measure(name: str, unit: str) -> bool:
     """Whether name or unit rule out a counter. The pressure across a filter also only rises."""
     is_counted = quantity_of(unit) in ("", "duration", "length", "information", *METERED)
-    return not is_counted or bool(_MEASURES.search(name_words(name)))
+    return not is_counted or names_no_counter(name)
 
 
 def _is_ignored(schema: Schema, name: str, column: Float32Array) -> bool:
-    words = name_words(name)
     rule = schema.named_rules[name]
     if schema.kind_of(name) == "angle":
         return True
-    if rule.kind != "number" or _MISHAPS.search(words) or _MEASURES.search(words):
+    if rule.kind != "number" or names_mishap(name) or names_no_counter(name):
         return False
-    is_named = bool(_COUNTER.search(words))
+    is_named = names_counter(name)
     known = column[~np.isnan(column)].astype(np.float64)
     if name in schema.increases or name in compress(schema.target, changing(schema)):
         # A meter that steps in most rows shows a rate, such as a power.

@@ -5,21 +5,16 @@ Home Assistant gives them to other programs as attributes of a sensor. EMHASS ta
 """
 
 import json
-import re
 from shlex import quote
 from typing import Any, Final
 
 from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.measurements import may_name_energy
 from gossipfl.data.cells.units import conversion
 from gossipfl.tasks.live.predictions import Ahead, Prediction, reading
 
 # Home Assistant records at most 16,384 bytes of attributes.
 STEPS_MAX: Final = 96
-# Parts of the names of columns that can be a power or an energy.
-_POWER: Final = re.compile(
-    r"power|energ|watt|consum|produc|generat|demand|solar|grid|electr|leistung|verbrauch"
-    r"|(?<![a-z])(?:k?wh?|pv|(?<!cpu.)load(?!.?(?:av|\d)))(?![a-z])"
-)
 
 
 def forecast_attributes(prediction: Prediction | None) -> str:
@@ -95,7 +90,7 @@ def _clock_s(time: str) -> int:
 
 def ask_unit(prediction: Prediction) -> str:
     """How a forecast without a unit becomes one of energy, if its name suggests one. Else empty."""
-    if prediction.ahead is None or prediction.unit or not _POWER.search(prediction.target.lower()):
+    if prediction.ahead is None or prediction.unit or not may_name_energy(prediction.target):
         return ""
     return f"kWh need a unit: create the cluster with `--unit {quote(f'{prediction.target}=W')}`"
 

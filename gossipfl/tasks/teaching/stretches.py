@@ -7,10 +7,10 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.names import key_of
 from gossipfl.tasks.live.predictions import Episode
 from gossipfl.tasks.teaching.labels import Label, Recognised
 from gossipfl.tasks.teaching.windows import Floats
-from gossipfl.tasks.teaching.words import key_of
 
 # A pause of the rows is longer than these seconds, and than this number of the steps beside it.
 PAUSE_S = 3600.0

@@ -7,30 +7,16 @@ from collections.abc import Iterable
 from typing import Final
 
 from gossipfl.common.suggestion import find_closest
+from gossipfl.common.vocabulary.conditions import means_normal
+from gossipfl.common.vocabulary.names import JOINERS, key_of
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.teaching.labels import NORMAL
 
 WORD_MAX: Final = 40
-# Keys of the words that mean NORMAL.
-_NORMAL: Final = frozenset(
-    (
-        *(NORMAL, "ok", "okay", "healthy", "fine", "good", "usual", "nominal", "none", "nothing"),
-        *("nofault", "faultfree", "falsealarm", "falsepositive", "normaloperation"),
-        "noanomaly",
-    )
-)
 # Keys of what a machine is without a word.
 _RESERVED: Final = frozenset(("unusual", "unknown", "unavailable"))
-_SEPARATORS: Final = re.compile(r"[\s_.-]+")
-# Persian, Indic scripts and emoji need these joiners. Python does not call them printable.
-_JOINERS: Final = {0x200C: None, 0x200D: None}
 # Least similarity of a misspelt word, as `difflib` measures it.
 NEAR: Final = 0.8
-
-
-def key_of(word: str) -> str:
-    """Equal for words that differ only in case, blanks, hyphens or the encoding of letters."""
-    return _SEPARATORS.sub("", unicodedata.normalize("NFKC", word).casefold().translate(_JOINERS))
 
 
 def clean_word(text: str) -> str:
@@ -38,7 +24,7 @@ def clean_word(text: str) -> str:
     word = unicodedata.normalize("NFC", " ".join(text.split()))
     if len(word) > WORD_MAX:
         raise ConfigError(f"a word has at most {WORD_MAX} characters, not {len(word)}: shorten it")
-    if not word.translate(_JOINERS).isprintable():
+    if not word.translate(JOINERS).isprintable():
         raise ConfigError(f"the word {word!a} has invisible characters: type it again")
     if not any(map(str.isalnum, word)):
         raise ConfigError("a word needs a letter or a digit, as in 'iced evaporator'")
@@ -47,11 +33,6 @@ def clean_word(text: str) -> str:
             f"“{word}” is what a machine shows without a word: name the fault, as in 'odd noise'"
         )
     return NORMAL if means_normal(word) else word
-
-
-def means_normal(word: str) -> bool:
-    """Whether it is a word such as "ok" or "healthy"."""
-    return key_of(word) in _NORMAL
 
 
 def is_word(text: object) -> bool:

@@ -13,6 +13,7 @@ from attrs import frozen
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.common.arrays import Float32Array
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.states import names_condition
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
@@ -23,7 +24,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.sources import load
 from gossipfl.data.table import missing_columns
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.tasks.anomaly_detection.columns import LABELS, says_events
+from gossipfl.tasks.anomaly_detection.columns import says_events
 from gossipfl.tasks.reports import Assessment, Line, Note, TextTable, percent
 from gossipfl.tasks.trial import Found, Trial
 from gossipfl.tasks.window_anomalies.builder import WindowBuilder
@@ -93,11 +94,8 @@ def _read_table(
             raise missing_columns(table, [name], "name one of them in --events")
         examples = builder.examples(builder.arranged(table, given), given)
     table = examples.timeline.table
-    named = (
-        [table.find(name)]
-        if name
-        else [*filter(says_events, table.columns), *map(table.find, LABELS)]
-    )
+    classes = [column for column in table.columns if names_condition(column.name)]
+    named = [table.find(name)] if name else [*filter(says_events, table.columns), *classes]
     column = next((each for each in named if each is not None), None)
     middles = examples.rows - builder.schema.windowing.length // 2
     labels = ["" if column is None else str(column.cell(row) or "0") for row in middles.tolist()]

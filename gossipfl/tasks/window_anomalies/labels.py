@@ -10,8 +10,8 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.conditions import means_normal
 from gossipfl.data.known_format import Doubt
-from gossipfl.tasks.teaching.words import means_normal
 
 if TYPE_CHECKING:
     from gossipfl.data.recordings.clips import Collection

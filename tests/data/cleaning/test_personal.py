@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from gossipfl.data.cleaning.personal import is_personal
+from gossipfl.data.cleaning.identifiers import is_personal
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.table import Column

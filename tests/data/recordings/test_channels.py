@@ -157,3 +157,8 @@ def test_bad_results_on_raw_windows_name_the_feature_extractor(tmp_path: Path) -
     write(tmp_path, "", lambda _: "x", [f"{x}/{i}.csv" for x in "ab" for i in range(4)])
     options = ["train", str(tmp_path), "--front-end", "none", "--window", "16"]
     assert "--front-end full" in CliRunner().invoke(gossipfl, options).stderr
+
+
+def test_a_signal_that_is_called_like_an_index_is_a_channel(tmp_path):
+    folder = write(tmp_path, "id,sample,y\n", lambda i: f"{i // 100},x,x")
+    assert schema_for(folder).columns == ("sample", "y")

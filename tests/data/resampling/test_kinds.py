@@ -163,3 +163,8 @@ def test_one_column_of_a_few_whole_numbers_is_judged_and_no_class(tmp_path):
     path.write_text("level\n" + "".join(f"{row % 17}\n" for row in range(300)))
     schema = propose_schema(path, ("y",), WINDOWS, Choices(anomalies="auto")).schema
     assert (schema.target, schema.classes) == (("level",), ())
+
+
+@pytest.mark.parametrize("name", ["wifi_plug power", "compost_heap temperature"])
+def test_a_reading_of_a_device_that_is_named_like_a_diagnostic_is_a_level(name):
+    assert infer_kind(Column(name=name, kind="numbers", values=USE), TIMES) == "level"

@@ -181,3 +181,8 @@ def test_degrees_in_latin_1_are_text():
 def test_meters_are_totals():
     sink = Replay('u/status/switch:0 {"aenergy": {"total": 7}}', 'zigbee2mqtt/p {"energy": 1}')
     assert [sensor.kind for sensor in sink.sensors.values()] == ["total", "total"]
+
+
+def test_a_measurement_that_is_named_like_an_id_or_a_flag_is_a_reading():
+    shown = Replay('pump {"mic":43.2,"source":9.5,"err":0.4,"channel":2,"fw":1.5}').shown
+    assert shown == {"pump.mic": 43.2, "pump.source": 9.5, "pump.err": 0.4}

@@ -9,7 +9,8 @@ from typing import Any, Final, NamedTuple
 from attrs import define, field
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.names import name_key, name_words
+from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.words import Names
@@ -19,7 +20,6 @@ from gossipfl.data.readers.text.records import NAMES_MAX, read_json_lines, read_
 from gossipfl.data.records.cells import Numbered, json_cell, members
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.values import LeftOut
-from gossipfl.data.resampling.inference import names_diagnostic
 from gossipfl.data.resampling.scattered import HEADER
 
 # Levels of topics that tell a device what to do.
@@ -240,7 +240,7 @@ def _is_diagnostic(name: str, cell: str) -> bool:
     """By the end of the name only, because the power of a `wifi_plug` is a reading."""
     level = name.removesuffix("/state").rpartition("/")[2]
     middle = float(cell) if is_plain(cell) else 0.0
-    return names_diagnostic(name_words(level.partition(".")[2] or level), "", middle)
+    return names_diagnostic(level.partition(".")[2] or level, "", middle)
 
 
 def _has_celsius(name: str, names: Collection[str]) -> bool:

@@ -14,10 +14,17 @@ from typing import Any, Final
 
 from attrs import define, field
 
+from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
+from gossipfl.common.vocabulary.secrets import names_secret
+from gossipfl.common.vocabulary.senders import (
+    names_any_stream,
+    names_header,
+    names_item,
+    names_sender,
+)
 from gossipfl.data.records.documents.layouts import UNITS, time_key, value_key
 from gossipfl.data.records.documents.turns import (
     PROBATION,
-    SENDER,
     UNIQUE,
     Rank,
     Turns,
@@ -25,7 +32,6 @@ from gossipfl.data.records.documents.turns import (
     readings_of,
     words_of,
 )
-from gossipfl.data.records.keys import SECRET, why_no_reading
 
 Record = dict[str, Any]
 # A key, or that of an object which describes the record and a key in it.
@@ -41,20 +47,6 @@ _WATCHES_MAX = 1024
 _KNOWN_MAX = 1024
 _WATCHED_MAX = 16
 _IN_A_LIST: Final = -1
-_HEADERS: Final = re.compile(
-    r"meta|metadata|header|tags|labels|attributes|device|source|(?:.* )?(?:info|ids)"
-)
-# What a value measures. The first that a record has counts.
-_QUANTITIES: Final = (
-    *("name", "tag", "tag name", "metric", "measurement", "variable", "parameter", "param", "key"),
-    *("quantity", "property", "point", "n", "sensor type", "measurement type", "type", "label"),
-)
-_VALUES: Final = frozenset({"v", "d", "data", "reading", "result", "amount", "wert", "valor"})
-# A stream whose name has only these words names no device.
-_COMMON: Final = re.compile(
-    r"(?:(?:sensor|device|machine|meter|node|reading|measurement|event|value|metric|message)s?|data"
-    r"|telemetry|up|uplink|in|out|json|all|iot|mqtt|home|factory|plant|gateway|domoticz|v\d|me| )*"
-)
 _SERIALS: Final = ("Id", "id", "ID", "address", "Address", "rom", "serial")
 _NUMBERED: Final = re.compile(r"[-_ ]\d{1,2}$|(?<=[a-z])\d{1,2}$")
 
@@ -108,7 +100,7 @@ class Identities:
         homes: those of an earlier run, or of another stream of the same device.
         """
         self._parts = {each for each in name.lower().split(".") if not each.isdecimal()}
-        self._is_common = learns and not is_named and bool(_COMMON.fullmatch(words_of(name)))
+        self._is_common = learns and not is_named and names_any_stream(words_of(name))
         self._chosen = chosen
         self._say = say
         self._learns = learns
@@ -240,17 +232,22 @@ class Identities:
                 path
                 for path, rank in ranks.items()
                 if rank is Rank.CERTAIN
-                and (path[0] == "tags" or _is_sender(words_of(path[-1]), is_list))
+                and (
+                    path[0] == "tags"
+                    or names_sender(path[-1])
+                    or (is_list and names_item(path[-1]))
+                )
                 and not (is_timed and path[-1].lower() == "id" and _is_serial(facts[path], is_list))
-                and not (is_value and words_of(path[-1]) in _QUANTITIES)
+                and not (is_value and key_of_quantity([words_of(path[-1])], "object"))
             ]
             ids = sorted(ids, key=lambda each: (each[-1] != "model", each))
             if is_list and not is_value and ids[1:]:
                 ids = [each for each in ids if words_of(each[-1]) != "name"]
         if is_value or (is_list and not ids and not place.ids) or "plugin" in record:
             texts = {words_of(key): key for key, value in record.items() if _names(key, value)}
-            own = next(((texts[each],) for each in _QUANTITIES if each in texts), None)
-            ids += [own] if own is not None and own not in ids + place.ids else []
+            own = key_of_quantity(texts, "object")
+            if own and (texts[own],) not in ids + place.ids:
+                ids.append((texts[own],))
         if is_list and not ids and not place.ids:
             ids = _name_of_value(record, ranks)
         place.ids += ids
@@ -360,7 +357,7 @@ class Identities:
 @lru_cache(1024)
 def _shown(key: str, text: str) -> str:
     """A passkey can tell stations apart, but is in no name. A `key` names a quantity."""
-    is_secret = text and key.lower() != "key" and why_no_reading(key, "") == SECRET
+    is_secret = text and key.lower() != "key" and names_secret(key)
     return sha256(text.encode(errors="replace")).hexdigest()[:4] if is_secret else text
 
 
@@ -370,30 +367,24 @@ def _facts(record: Record) -> list[tuple[KeyPath, object]]:
     for key, value in record.items():
         if type(value) in (str, int):
             found.append(((key,), value))
-        elif type(value) is dict and (_HEADERS.fullmatch(words_of(key)) or _is_text(value)):
+        elif type(value) is dict and (names_header(words_of(key)) or _is_text(value)):
             found += [((key, a), b) for a, b in value.items() if type(b) in (str, int)]
     return found
 
 
 def _name_of_value(record: Record, ranks: dict[KeyPath, Rank | None]) -> list[KeyPath]:
     """The key that names the only value in an element of a list, whatever it is called."""
-    if value_key(record) is None and (len(record) != 2 or _VALUES.isdisjoint(record)):
+    if value_key(record) is None and (len(record) != 2 or not key_of_value(record, "object")):
         return []
     # In a batch, any word can be a state of that time.
     allowed = (Rank.LIKELY,) if time_key(record) else (Rank.LIKELY, Rank.TEXT)
-    names = [a for rank in allowed for a, b in ranks.items() if b is rank and a[0] not in _VALUES]
+    names = [a for rank in allowed for a, b in ranks.items() if b is rank]
+    names = [each for each in names if not key_of_value(each[:1], "object")]
     return [each for each in names if each != (value_key(record),)][:1]
 
 
 def _is_text(record: Record) -> bool:
     return all(type(each) is str for each in record.values()) and not readings_of(record)
-
-
-def _is_sender(words: str, is_list: bool) -> bool:
-    others = ("address", "addr", "register", "ch", "host", "plugin")
-    return bool(SENDER.fullmatch(words)) or (
-        is_list and (words in others or words.endswith(" instance"))
-    )
 
 
 def _is_serial(value: object, is_list: bool) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from gossipfl.common.vocabulary.validity import means_unread, names_air
 from gossipfl.data.cells.units import find_unit, quantity_of
 from gossipfl.data.records.keys import TIME, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, canonical_unit, read_value
@@ -28,13 +29,6 @@ _VALID: Final = frozenset(
 )
 _ERRORS: Final = frozenset({"error", "Error", "err", "sensor_error", "sensorError", "invalid"})
 _FLAGS: Final = _VALID | _ERRORS | {"quality", "Quality"}
-# Other errors are those of a machine, whose readings then matter most.
-_UNREAD: Final = re.compile(
-    r"(?i)time[d ]*out|invalid|crc|checksum|disconnected|no[t _]+(?:resp|found|connected|data)"
-    r"|(?:read|sensor).{0,20}(?:fail|err|fault)|fail.{0,20}read"
-)
-# Beside these keys, a bad "quality" is that of the air.
-_AIR: Final = re.compile(r"(?i)air|aqi|iaq|co2|voc|pm_?\d")
 _NAMES: Final = ("dsnames", "names", "columns", "keys", "labels", "fields", "headers")
 _LISTS: Final = ("values", "data", "rows")
 _SHORT_TIME_KEYS: Final = "t", "dt", "1"
@@ -243,9 +237,9 @@ def failed_flag(record: dict[str, Any]) -> str | None:
         if key in _VALID:
             has_failed = value == 0
         elif key in _ERRORS:
-            has_failed = value is True or (type(raw) is str and bool(_UNREAD.search(raw[:100])))
+            has_failed = value is True or (type(raw) is str and means_unread(raw))
         else:
-            has_failed = is_bad_quality(raw) and not any(map(_AIR.search, record))
+            has_failed = is_bad_quality(raw) and not any(map(names_air, record))
         if has_failed:
             return key
     return None

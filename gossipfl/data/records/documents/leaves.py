@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from attrs import define, field
 
+from gossipfl.common.vocabulary.validity import names_explanation
 from gossipfl.data.records.documents.identities import Identities, as_label
 from gossipfl.data.records.documents.layouts import (
     LIST_MAX,
@@ -38,8 +39,6 @@ _WRAPPERS: Final = frozenset(
         *("telemetry", "d", "messages", "Messages", "Payload"),
     }
 )
-# These tell why the values beside them have failed.
-_EXPLAINS: Final = re.compile(r"(?i)valid|ok$|success|err|fault|code|status|quality|alarm|online")
 
 
 def joined(first: str, second: str) -> str:
@@ -110,7 +109,7 @@ def _add_record(found: Leaves, name: str, record: dict[str, Any], depth: int, ru
         found[key] = raw
         value, unit = read_value(raw)
         is_reading = isinstance(value, float | bool) and not why_no_reading(key, value)
-        if is_reading and not _EXPLAINS.search(key[len(name) :].rpartition(".")[2]):
+        if is_reading and not names_explanation(key[len(name) :].rpartition(".")[2]):
             found[key] = raw if is_diagnostic(key, value, ()) else Quantity(None, unit, is_bad=True)
 
 

@@ -2,12 +2,19 @@
 
 import re
 from enum import IntEnum
-from functools import lru_cache
 from typing import Any, Final, Literal
 
 from attrs import define, field
 
+from gossipfl.common.vocabulary.measurements import suggests_measurement
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.senders import (
+    may_name_sender,
+    names_address,
+    names_no_sender,
+    names_sender,
+    names_sender_or_reading,
+)
 from gossipfl.data.records.keys import LOG, SETTING, TIME, why_no_reading
 from gossipfl.data.records.values import read_value
 
@@ -25,28 +32,6 @@ _STEP_MAX = 8
 _BYTE_MAX = 255
 # Readings differ between two ids this many times more than between two records of one.
 _APART: Final = 4
-_THING: Final = "device|dev|sensor|node|machine|station|meter|asset|client|unit|slave|probe"
-SENDER: Final = re.compile(
-    rf"(?:{_THING}) ?(?:id|name|eui|sn|serial)|device|sensor|node|machine|station|location|room"
-    r"|id|idx|name|model|channel|mac|imei|sn|serial(?: ?number)?|meter|probe|mac ?(?:id|address)"
-)
-_CERTAIN: Final = re.compile(
-    rf"(?:(?:{_THING}|mac|modbus) ?)?(?:addr|address|no|nr|index|uid)|ch|chan|slave|register|rom"
-    r"|host(?: ?name)?|sender|eui|entity id|topic|plugin|.* instance|(?:tag|point|channel) ?id"
-)
-_LIKELY: Final = re.compile(
-    r"(?:.* )?(?:id|name|type|kind|label|tag|key|zone|phase|port|pin|from|source|src|site|place"
-    rf"|description|title|number|num|no|nr|{_THING}|gateway|line|inverter|tank|[dnrs]id|[ps]iid)"
-)
-_NEVER: Final = re.compile(
-    r"(?:.* )?(?:state|status|mode|action|event|alarm|error|err|fault|result|reason|trend|quality"
-    r"|level|count|counter|direction|dir|condition|weather|units?|uom|val|value|raw|hex|payload"
-    r"|data|crc|version|fw|firmware|ip|b?ssid|password|token|secret|seq|relay|switch|on|button)"
-    r"|(?:msg|message|packet|request|trace|correlation|event|session|transaction) ?(?:id|no)|[quv]"
-)
-MEASURED: Final = re.compile(
-    r"temp|hum|press|power|volt|curr|speed|energy|batt|rssi|snr|lux|wind|rain|flow|^[thpxyz]$"
-)
 # A time, a decimal number or several values.
 _NO_ID: Final = re.compile(
     r"\d{4}[-/]\d\d[-/]\d\d|^\d\d?:\d\d(?::\d\d)?$|[;=|{]|\d,|^-?\d*\.\d++(?!\.\d)"
@@ -66,11 +51,8 @@ class Rank(IntEnum):
     NUMBER = 3
 
 
-_words: Final = lru_cache(1024)(name_words)
-
-
 def words_of(key: str) -> str:
-    return _words(key[:100])
+    return name_words(key[:100])
 
 
 def rank_of(key: str, value: object) -> Rank | None:
@@ -79,19 +61,18 @@ def rank_of(key: str, value: object) -> Rank | None:
         return None
     words = words_of(key)
     text = str(value)
-    # Sketches call the number of an analogue input `sensor`, and a meter's reading `meter`.
-    is_reading = words in ("sensor", "meter", "probe", "room", "no") and (
+    is_reading = names_sender_or_reading(words) and (
         isinstance(read_value(value)[0], float) and not _is_small(text)
     )
-    if not is_reading and (SENDER.fullmatch(words) or _CERTAIN.fullmatch(words)):
+    if not is_reading and (names_sender(words) or names_address(words)):
         return Rank.CERTAIN
-    if _NEVER.fullmatch(words) or _NO_ID.search(text) or why_no_reading(key, text) in _NOT_IDS:
+    if names_no_sender(words) or _NO_ID.search(text) or why_no_reading(key, text) in _NOT_IDS:
         return None
-    is_named = bool(_LIKELY.fullmatch(words))
+    is_named = may_name_sender(words)
     if isinstance(read_value(value)[0], float | bool | None):
         if is_named and text.isdecimal() and words.endswith(("id", "from")):
             return Rank.LIKELY
-        return Rank.NUMBER if _is_small(text) and not MEASURED.search(words) else None
+        return Rank.NUMBER if _is_small(text) and not suggests_measurement(words) else None
     return Rank.LIKELY if is_named else Rank.TEXT
 
 

@@ -46,9 +46,6 @@ _TIME_NAMES: Final = re.compile(
     r"(?:(?:unix|utc|local|date|epoch|elapsed) ?)?(?:time ?(?:stamp)?|date|ts|epoch|millis|micros)"
     r"(?: (?:m?s|us|utc))?|t m?s|ms|ticks|elapsed|unix|datum|(?:uhr)?zeit|created(?: at)?"
 )
-_SETTINGS: Final = re.compile(
-    r"(?:.* )?(?:revision|vendorid|productid|baud ?(?:rate)?)|fwe|rev|build|pid|ser|msg|apc|adapter"
-)
 
 
 class Stripped(NamedTuple):
@@ -89,9 +86,3 @@ def leading_time(line: str) -> str:
 @lru_cache(1024)
 def names_time(name: str) -> bool:
     return bool(_TIME_NAMES.fullmatch(name_words(name)))
-
-
-@lru_cache(1024)
-def names_setting(name: str) -> bool:
-    """Whether a name is of a board's greeting or of a message's number."""
-    return bool(_SETTINGS.fullmatch(name_words(name)))

@@ -3,13 +3,13 @@
 import re
 from collections import Counter
 from collections.abc import Sequence
-from functools import lru_cache
 from itertools import pairwise
 from typing import Final
 
 from attrs import define
 
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.senders import IN_LINES
 from gossipfl.data.records.documents.leaves import joined
 from gossipfl.data.records.lines.values import Field
 from gossipfl.data.records.readings import Readings
@@ -33,18 +33,10 @@ _LABEL: Final = re.compile(r"([\w+-][\w .+#/-]{0,40}):")
 DEPTH_MAX: Final = 8
 # Of two headings with the same indentation, the lower rank contains the higher.
 CHIP, SECTION, PARENT, LABEL = range(4)
-# Key -> the largest whole number that is an id. `room:21` and `sensor=512` are measurements.
-KEYS: Final = {
-    **dict.fromkeys(("model", "location", "room"), -1.0),
-    **dict.fromkeys(("device", "sensor"), 16.0),
-    **dict.fromkeys(("node", "node id", "nodeid", "device id", "sensor id", "id"), 1e15),
-    **dict.fromkeys(("addr", "address", "mac", "channel"), 1e15),
-}
 # More senders than this are the numbers of messages.
 SENDERS_MAX: Final = 100
 # An id stands early in its line. The `id` of vmstat is the idle time.
 PLACES_MAX: Final = 10
-_words: Final = lru_cache(1024)(name_words)
 
 
 @define
@@ -205,17 +197,17 @@ class Senders:
     """
 
     def __init__(self, by: str | None) -> None:
-        self._order = list(KEYS) if by is None else [_words(e) for e in by.split(",") if e]
+        self._order = list(IN_LINES) if by is None else [name_words(e) for e in by.split(",") if e]
         # The first value of a usual key decides, so that the names of columns stay.
         self._is_id = {} if by is None else dict.fromkeys(self._order, True)
         self._seen: set[int] = set()
 
     def is_key(self, name: str) -> bool:
-        return self._is_id.get(_words(name), False)
+        return self._is_id.get(name_words(name), False)
 
     def name_of(self, fields: Sequence[Field], sink: Readings) -> str:
         """The text before the names of a line, or ""."""
-        values = {_words(each.name): each.value for each in fields}
+        values = {name_words(each.name): each.value for each in fields}
         parts = []
         for key in filter(values.__contains__, self._order):
             value = values[key]
@@ -223,7 +215,7 @@ class Senders:
                 continue
             if key not in self._is_id:
                 self._is_id[key] = isinstance(value, str) or (
-                    (0 <= value <= KEYS[key] and value % 1 == 0 and len(fields) > 1)
+                    (0 <= value <= IN_LINES[key] and value % 1 == 0 and len(fields) > 1)
                     and list(values).index(key) < PLACES_MAX
                 )
             if self._is_id[key]:

@@ -11,10 +11,12 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.ids import names_greeting
 from gossipfl.common.vocabulary.names import split_unit
+from gossipfl.common.vocabulary.states import names_state
 from gossipfl.data.cells.units import find_unit, quantity_of
 from gossipfl.data.records.keys import why_no_reading
-from gossipfl.data.records.lines.logs import MOMENT, names_setting
+from gossipfl.data.records.lines.logs import MOMENT
 from gossipfl.data.records.lines.values import (
     NUMBER,
     UNIT,
@@ -91,7 +93,6 @@ _SPELLINGS: Final = (
     (re.compile(r"(?<=\w)\[([-+]?[\d.]+)\](?= +\w|$)"), r":\1"),  # air[3]
     (re.compile(r"^/dev/(\w+): [^:]+:"), r"\1:"),  # /dev/sda: MODEL: 35°C
 )
-_STATE: Final = re.compile(r"(?i)(?:status|state|mode)$")
 
 
 def parse_pairs(line: str, decimal: str) -> Pairs | None:
@@ -258,7 +259,7 @@ def named(name: str, text: str, decimal: str) -> Field:
     if MOMENT.fullmatch(text):
         return Field("time", text)
     value, unit = parse_value(text, decimal)
-    if text == "OL" and _STATE.search(name):  # A UPS is "on line".
+    if text == "OL" and names_state(name):  # A UPS is "on line".
         return Field(name, text)
     bare, behind = split_unit(name)
     # In "Current (A)" and "Current (B)", the letters can be phases.
@@ -282,11 +283,11 @@ def _fields(name: str, text: str, decimal: str) -> list[Field]:
         not re.fullmatch(rf"\"?{NUMBER}\"?", text)
     ):
         return [Field(name, text.strip('"'))]
-    is_no_reading = why_no_reading(name, 0.0) or names_setting(name)
+    is_no_reading = why_no_reading(name, 0.0) or names_greeting(name)
     if is_no_reading and not re.fullmatch(rf"[-+]?\d+(?:\.\d+)? ?{UNIT}?|[\w-]*", text):
         return [Field(name, text)]
     if re.fullmatch(r"[^\W\d]+(?: [^\W\d]+)+", text) and not text.lower().startswith("nan "):
-        return [Field(name, text if _STATE.search(name) else TEXT)]
+        return [Field(name, text if names_state(name) else TEXT)]
     if listed := _listed(text):
         return [named(f"{name}.{place}", cell, ".") for place, cell in enumerate(listed, 1)]
     text = re.sub(r"(?<=\S) +\([^\W\d]\D{2,}\)$", "", text)  # a remark, as in "on (manual)"

@@ -9,6 +9,8 @@ from functools import lru_cache, partial
 from typing import Final
 
 from gossipfl.common.addresses import Address
+from gossipfl.common.vocabulary.ids import names_greeting
+from gossipfl.common.vocabulary.long_tables import key_of_quantity
 from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
 from gossipfl.data.records.documents.loading import INVALID, TOO_DEEP, load_json
 from gossipfl.data.records.keys import unit_of_key, why_no_reading
@@ -23,7 +25,7 @@ from gossipfl.data.records.lines.framing import (
 )
 from gossipfl.data.records.lines.influx import INTEGER, split_protocol
 from gossipfl.data.records.lines.instruments import VICTRON_UNITS, parse_instrument
-from gossipfl.data.records.lines.logs import EPOCH, names_setting, names_time, strip_prefixes
+from gossipfl.data.records.lines.logs import EPOCH, names_time, strip_prefixes
 from gossipfl.data.records.lines.names import NAMES_MAX, Names, Senders
 from gossipfl.data.records.lines.pairs import (
     headed,
@@ -389,7 +391,7 @@ class LineReader:
                 value = TEXT
             if _is_time(field):
                 sink.leave_out(field.name, "a time")
-            elif self._senders.is_key(field.name) or names_setting(field.name):
+            elif self._senders.is_key(field.name) or names_greeting(field.name):
                 sink.leave_out(field.name, "an id or a name")
             elif (reason := why_no_reading(field.name, value, self._clock())) and not (
                 field.unit and reason == "an id or a name"
@@ -443,8 +445,7 @@ def _of_long_table(fields: list[Field]) -> list[Field]:
     by_name = {each.name.lower(): each for each in fields}
     if "value" not in by_name:
         return fields
-    keys = ("name", "metric", "key", "tag", "topic", "entity_id", "variable", "type")
-    label_key = next((key for key in keys if key in by_name), "")
+    label_key = key_of_quantity(by_name, "line") or ""
     label = by_name[label_key].value if label_key else ""
     own = by_name["value"]
     unit = str(by_name.get("unit", Field("", "")).value or "")

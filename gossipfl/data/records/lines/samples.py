@@ -9,6 +9,7 @@ from itertools import chain
 from typing import Final, NamedTuple
 
 from gossipfl.common.vocabulary.names import name_key, without_unit
+from gossipfl.common.vocabulary.signals import names_axis, names_sampling_rate
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import distinct_names
 from gossipfl.data.records.documents.leaves import joined
@@ -36,8 +37,6 @@ _LEADING: Final = re.compile(rf"(?:{_NUMBER}[\s,;|]++)++")
 _BLANK_BETWEEN: Final = re.compile(r"[^\s,;]\s++[^\s,;]")
 _DECIMAL_COMMA: Final = re.compile(r"[-+]?+\d*+(?:\.\d{3})*+,\d++(?:[eE][-+]?\d++)?+")
 _NESTED: Final = re.compile(r"\s*+[\[{][^\[{]*+[\[{]")
-_AXIS: Final = re.compile(r"(?:(?:^|[._])[agm]?|acc|accel|gyro?|mag)[xyz]$", re.IGNORECASE)
-_RATE: Final = re.compile(r"(?i)(?:sampl(?:e|ing)_?(?:rate|freq(?:uency)?)|rate|fs|odr)(?:_?hz)?")
 
 
 class Values(NamedTuple):
@@ -199,7 +198,7 @@ def _read_message(message: object) -> Values:
             vectors[name] = value
         elif not all(isinstance(each, str) for each in value):
             columns |= _columns(name, value)
-        elif len(value) > (RATED_VECTOR_MAX if rate_hz else VECTOR_MAX) or _AXIS.search(name):
+        elif len(value) > (RATED_VECTOR_MAX if rate_hz else VECTOR_MAX) or names_axis(name):
             columns[name] = [*map(str, value)]
         else:
             vectors |= dict(_cells(value, name))
@@ -254,7 +253,7 @@ def _stated_rate(singles: dict[str, str]) -> float:
         name = path.rpartition(".")[2]
         number = float(text) if is_plain(text) else 0.0
         rate_hz = 1000 / number if name == "interval_ms" and number else 0.0
-        if _RATE.fullmatch(name):
+        if names_sampling_rate(name):
             rate_hz = number
         if 1 <= rate_hz <= RATE_MAX_HZ:
             return rate_hz

@@ -3,14 +3,12 @@
 import re
 from typing import Final
 
+from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
 from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.values import NUMBER, Field, is_unit, unit_name
 from gossipfl.data.records.values import TEXT, LeftOut
 
-# Headings, in the order of preference.
-_NAMES: Final = ("name", "sensor name", "attribute name", "sensor", "label", "parameter")
-_VALUES: Final = ("raw value", "reading", "value")
 _ABSENT: Final = re.compile(r"(?i)n/?a|no reading|disabled|not readable")
 _AMOUNT: Final = re.compile(rf"({NUMBER}) *(.*?)(?: *\(.*\)| / .*)?")
 _BESIDE: Final = LeftOut("beside the reading in a table")
@@ -117,5 +115,6 @@ class Tables:
 def _places(header: list[str]) -> tuple[int, int] | None:
     """Of the name and the reading, if a header has both."""
     words = [name_words(cell) for cell in header]
-    name, value = ([words.index(e) for e in known if e in words] for known in (_NAMES, _VALUES))
-    return (name[0], value[0]) if name and value else None
+    name = key_of_quantity(words, "printed")
+    value = key_of_value(words, "printed")
+    return (words.index(name), words.index(value)) if name and value else None

@@ -19,7 +19,8 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.names import name_words, without_unit
+from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.cells.units import quantity_of
@@ -27,7 +28,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import TRANSPORT
 from gossipfl.data.readers.sample import may_be_sample
 from gossipfl.data.recordings.folder import has_recordings
-from gossipfl.data.resampling.inference import names_diagnostic, presume_kind
+from gossipfl.data.resampling.inference import presume_kind
 from gossipfl.data.results.marks import mark_of
 from gossipfl.data.results.matching import Result
 from gossipfl.data.sampling.days import NEEDS_TIMES, NO_DAY, days_of_times
@@ -209,7 +210,7 @@ class PrivateModel:
             return False
         reported = self._offering.reported_kind(column.name)
         kind = reported or presume_kind(column.name, column.unit, 0, 0)
-        is_of_logger = names_diagnostic(name_words(column.name), quantity_of(column.unit), np.inf)
+        is_of_logger = names_diagnostic(column.name, quantity_of(column.unit), np.inf)
         if self._offering.row_s and is_of_logger and not reported:
             return True
         return kind in ("total", "diagnostic") or column.name in TRANSPORT

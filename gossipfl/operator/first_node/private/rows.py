@@ -10,11 +10,10 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.privacy.batches.present import find_repetitions
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
+from gossipfl.common.vocabulary.ids import names_identifier, names_row_number
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.units import conversion, stated_unit, unit_of_name
 from gossipfl.data.cells.words import FLAGS, find_name
-from gossipfl.data.cleaning.identifiers import names_identifier
-from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text, labels_of

@@ -9,7 +9,7 @@ import numpy as np
 from attrs import evolve
 
 from gossipfl.cluster.privacy.scales import MECHANISMS
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.conditions import mentions_fault, suggests_normal
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.sparse import EMPTY_SHARE
@@ -109,9 +109,9 @@ class TargetSurvey:
         if form == Form.WHOLE and not self._are_classes(classes):
             return [], ""
         empty = ""
-        names_faults = empty_labels.FAULT.search(name_key(" ".join([name, *classes])))
+        names_faults = mentions_fault(" ".join([name, *classes]))
         is_mostly_empty = 1 - mechanisms.filled > empty_labels.EMPTY_SHARE
-        if names_faults and is_mostly_empty and not any(map(empty_labels.means_normal, classes)):
+        if names_faults and is_mostly_empty and not any(map(suggests_normal, classes)):
             empty = "0" if form == Form.WHOLE else "ok"
             classes.append(empty)
         if len(classes) < 2:

@@ -11,12 +11,12 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
+from gossipfl.common.vocabulary.ids import names_row_number
 from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import find_name, is_missing
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.cleaning.sparse import stray_columns
-from gossipfl.data.cleaning.survey import names_row_number
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import table_of

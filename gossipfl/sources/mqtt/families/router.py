@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
+from gossipfl.common.vocabulary.causes import names_setpoint
 from gossipfl.data.readers.text.messages import COMMANDS
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.values import canonical_unit
@@ -130,7 +131,7 @@ def _esphome(levels: Levels) -> Route | None:
         return None
     node = levels[:-3]
     trait = _COMPONENTS[levels[-3]]
-    if trait is not None and trait.reason == SETTING and discovery.SETPOINT.search(levels[-2]):
+    if trait is not None and trait.reason == SETTING and names_setpoint(levels[-2]):
         trait = None
     named = [level for level in node if level not in ("esphome", discovery.PREFIX)]
     return Route(

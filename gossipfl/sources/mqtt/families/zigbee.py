@@ -9,11 +9,12 @@ from typing import Any, Final
 
 from attrs import evolve
 
+from gossipfl.common.vocabulary.causes import names_setpoint
 from gossipfl.data.cells.senses import sense_of_class
 from gossipfl.data.records.documents.leaves import VALUES_MAX
 from gossipfl.data.records.values import canonical_unit
 from gossipfl.sources.live.driver import Value
-from gossipfl.sources.mqtt.discovery import PREFIX, SETPOINT
+from gossipfl.sources.mqtt.discovery import PREFIX
 from gossipfl.sources.mqtt.route import (
     ABOUT_DEVICE,
     COMMAND,
@@ -218,7 +219,7 @@ def _descriptions(base: str, text: str) -> Iterator[Description]:
 def _trait(expose: dict[str, Any], key: str, is_setting: bool) -> Trait:
     category = expose.get("category")
     unit = canonical_unit(as_text(expose.get("unit")))
-    is_setting = is_setting and not SETPOINT.search(key) and not key.startswith("state")
+    is_setting = is_setting and not names_setpoint(key) and not key.startswith("state")
     if category == "config" or is_setting:
         return left_out(SETTING)
     is_diagnostic = category == "diagnostic" or (key == "voltage" and unit == "mV")

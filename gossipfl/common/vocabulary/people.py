@@ -1,15 +1,14 @@
-"""Recognises texts that name people, companies or single things. They stay on their device.
+"""Do the texts of a column name people, companies or single things? They stay on their device.
 
 Materials, modes and states are not among them. A wrong guess in one direction costs an input and
 gives a note, and in the other it discloses a name. So a single such text decides for its column.
 """
 
 import re
+from collections.abc import Iterable
 from typing import Final
 
 from gossipfl.common.vocabulary.names import name_key, name_words
-from gossipfl.data.cells.words import FLAGS
-from gossipfl.data.table import Column
 
 
 def _any_of(*groups: str) -> str:
@@ -119,14 +118,10 @@ _LIKELY: Final = re.compile(
 _TEXT_MAX: Final = 120
 
 
-def is_personal(column: Column) -> bool:
-    """Whether the texts of a column seem to be names or identifiers that no owner has disclosed."""
-    if column.kind != "words" or column.is_disclosed:
-        return False
-    texts = {name_key(text[:_TEXT_MAX]) for text in column.trimmed().words}
-    if texts <= FLAGS.keys():
-        return False
-    says_personal = _judge_name(column.name)
+def seem_personal(name: str, cells: Iterable[str]) -> bool:
+    """Whether these texts of a column with this name do."""
+    texts = {name_key(text[:_TEXT_MAX]) for text in cells}
+    says_personal = _judge_name(name)
     if says_personal or any(_SURE.search(text) for text in texts if not text.isalpha()):
         return True
     return says_personal is None and any(map(_is_likely, texts))
