@@ -1,16 +1,14 @@
 """Keeps a target out of the present rows if its message is stamped with another time.
 
-A wrong clock or time zone delays all messages alike, whereas a laboratory's delays vary. So a
-sender that lags steadily counts by arrival.
+The stamp is believed, unless the other sensors have the same delay, or it is always that of a zone.
 """
 
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from attrs import define
-
 from gossipfl.common.durations import describe_exactly
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.sources.live.feed import Notice
 from gossipfl.sources.live.listener import Listener
 from gossipfl.sources.live.names import find_sensor
@@ -18,22 +16,16 @@ from gossipfl.sources.live.tracks import Track
 
 # Seconds that a message can take without being late, unless a row is longer.
 DELAY_S: Final = 10.0
-# Messages with the same delay that show a wrong clock.
-STEADY_MESSAGES: Final = 3
-# Seconds by which these delays can differ if rows are as long. Some stamps have only minutes.
-SPREAD_MAX_S: Final = 60.0
+ZONE_OFFSET_MAX_S: Final = 14 * HOUR_S
 WAITING_MAX: Final = 10_000
 # The column, the Unix time that it is for, and the value. None cancels the result.
 LateValue = tuple[str, float, float | str | None]
 
 
-@define
-class _Streak:
-    """The latest messages of a sender, as far as they have the delay of the first of them."""
-
-    delay_s: float
-    since_s: float
-    messages: int = 0
+def _zone_offset_s(delay_s: float) -> float:
+    """The whole hours of a delay that a wrong time zone can cause, or 0."""
+    offset_s = HOUR_S * round(delay_s / HOUR_S)
+    return offset_s if offset_s <= ZONE_OFFSET_MAX_S and abs(delay_s - offset_s) <= DELAY_S else 0.0
 
 
 class LateValues:
@@ -50,7 +42,7 @@ class LateValues:
         self._targets: dict[str, Callable[[], Sequence[str]]] = {}
         self._waiting: dict[str, deque[LateValue]] = {}
         self._reported: set[tuple[str, bool]] = set()
-        self._streaks: dict[str, _Streak] = {}
+        self._offsets: dict[str, tuple[float, float]] = {}  # of each sensor, and since when
         listener.subscribers.append(self._examine)
 
     def follow(self, task: str, targets: Callable[[], Sequence[str]]) -> None:
@@ -70,7 +62,6 @@ class LateValues:
             return
         if not track.delay_s:
             track.lag_s = 0.0
-            self._streaks.pop(track.name, None)
             return
         claims = [
             (self._waiting[task], name)
@@ -83,35 +74,26 @@ class LateValues:
         if not claims:
             return
         prompt_s = max(DELAY_S, self._listener.row_s)
-        self._follow_clock(track, track.at_s, prompt_s)
         if track.delay_s - self._usual_delay_s(track) <= prompt_s:
             return
-        delay_s = track.delay_s - track.lag_s
-        allowed_s = max(prompt_s, SPREAD_MAX_S) if track.lag_s else prompt_s
-        track.is_late = delay_s > allowed_s
+        self._follow_zone(track, track.at_s)
+        track.is_late = not track.lag_s
         self._report_once(track)
         if not track.is_late:
             return
         value = None if track.is_invalid else track.value
         value = value if value is None or isinstance(value, str) else float(value)
         for queue, name in claims:
-            queue.append((name, round(track.at_s - delay_s, 3), value))
+            queue.append((name, round(track.at_s - track.delay_s, 3), value))
 
-    def _follow_clock(self, track: Track, now_s: float, prompt_s: float) -> None:
-        """Updates `track.lag_s`.  prompt_s: the longest delay that is not late."""
-        spread_s = min(prompt_s, SPREAD_MAX_S)
-        streak = self._streaks.get(track.name)
-        if streak is None or abs(track.delay_s - streak.delay_s) > spread_s:
-            streak = self._streaks[track.name] = _Streak(track.delay_s, now_s)
-        streak.messages += 1
-        # Results in one batch, and repetitions of one result, have similar delays for a moment.
-        has_lasted = now_s - streak.since_s > 2 * spread_s
-        if track.is_sample:
-            track.lag_s = 0.0
-        elif has_lasted and streak.messages >= STEADY_MESSAGES:
-            track.lag_s = track.delay_s
-        elif track.delay_s < track.lag_s - 2 * spread_s:  # the clock was set
-            track.lag_s = 0.0
+    def _follow_zone(self, track: Track, now_s: float) -> None:
+        """Updates `track.lag_s`. One result, or one batch, can be whole hours late by chance."""
+        offset_s = 0.0 if track.is_sample else _zone_offset_s(track.delay_s)
+        known_s, since_s = self._offsets.get(track.name, (None, now_s))
+        if offset_s != known_s:
+            self._offsets[track.name] = offset_s, now_s
+        has_lasted = offset_s == known_s and now_s - since_s > 2 * DELAY_S
+        track.lag_s = offset_s if has_lasted or offset_s == track.lag_s else 0.0
 
     def _report_once(self, track: Track) -> None:
         if (track.name, track.is_late) in self._reported:
@@ -125,8 +107,8 @@ class LateValues:
             )
         else:
             sentence = (
-                f"{track.name} is always {stamped}, as by a wrong clock, so it counts by arrival; "
-                "if it is a result for that earlier time, name the time sampled_at"
+                f"{track.name} is always {stamped}, as in a wrong time zone, so it counts by "
+                "arrival; if it is a result for that earlier time, name the time sampled_at"
             )
         self._listener.on_notice(Notice("warning", "", sentence))
 

@@ -120,7 +120,7 @@ class Track:
     retained: the latest value that counted although it was not new.
     delay_s: seconds by which the latest reading is older than its arrival, by its own stamp.
     is_sample, is_invalid: see `Sensor`.
-    lag_s: the delay that its sender has steadily, which is taken for an error of its clock.
+    lag_s: the whole hours by which its sender is always late, as in a wrong time zone.
     is_late: whether the latest reading is a target for earlier rows, and so in no present one.
     code: the error code that the sensor sends now.
     own_codes: its only error codes, if `--missing` names it. NaN stands for none.

@@ -78,8 +78,10 @@ async def send(rig, delays_s, key="time"):
 
 
 @pytest.mark.parametrize("key", ["time", "measured_at"])
-@pytest.mark.parametrize("lag_s", [90, 3600, 400 * 86_400])
-async def test_a_steady_lag_counts_by_arrival_also_after_a_restart(rig, autojump_clock, lag_s, key):
+@pytest.mark.parametrize("lag_s", [3600, 5 * 3600])
+async def test_a_wrong_time_zone_counts_by_arrival_also_after_a_restart(
+    rig, autojump_clock, lag_s, key
+):
     async with rig.run():
         await send(rig, [lag_s, lag_s + 4, lag_s - 3, lag_s, lag_s + 1], key)
     assert "counts by arrival" in rig.named("source.warning")[-1]["warning"]
@@ -87,7 +89,7 @@ async def test_a_steady_lag_counts_by_arrival_also_after_a_restart(rig, autojump
         recorder.late.follow("", lambda: ["lab.moisture"])
         await send(rig, [lag_s, lag_s], key)
         assert not recorder.late.take("")
-    assert cells(rig.card, "lab.moisture")[3:7] == ["22.2"] * 4
+    assert cells(rig.card, "lab.moisture")[1:7] == ["22.2"] * 6
 
 
 @pytest.mark.parametrize(
@@ -95,6 +97,8 @@ async def test_a_steady_lag_counts_by_arrival_also_after_a_restart(rig, autojump
     [
         ("time", [3600, 4000, 3700, 5000, 3600]),
         ("time", [3600, 3660, 3720, 3780, 3840]),  # one result, repeated
+        ("time", [900] * 5),  # an analyser with a fixed cycle
+        ("time", [86_400] * 5),
         ("sampled_at", [3600] * 5),
     ],
 )
@@ -113,28 +117,6 @@ async def test_a_batch_of_results_is_no_steady_lag(rig, autojump_clock):
         for second in range(9):
             publish(rig, "lab", time=START_S - 3600 + second, moisture=20.5 + second)
         assert len(recorder.late.take("")) == 9
-
-
-@pytest.mark.parametrize(("before_s", "delay_s"), [([], 4200), ([0], 600), ([], 600)])
-async def test_a_late_result_goes_by_the_present_clock_of_its_sender(
-    rig, autojump_clock, before_s, delay_s
-):
-    async with rig.run() as recorder:
-        recorder.late.follow("", lambda: ["lab.moisture"])
-        await send(rig, [3600] * 5 + before_s)
-        sample_s = rig.clock() - 600
-        await send(rig, [delay_s])
-        assert recorder.late.take("")[-1][1] == pytest.approx(sample_s, abs=1)
-
-
-async def test_a_known_lag_may_vary_by_a_minute_also_with_short_rows(rig, autojump_clock):
-    async with rig.run() as recorder:
-        recorder.late.follow("", lambda: ["lab.moisture"])
-        await send(rig, [300] * 5)
-        recorder.late.take("")
-        recorder.listener.row_s = 1.0
-        publish(rig, "lab", time=round(rig.clock() - 350), moisture=22.2)
-        assert not recorder.late.take("")
 
 
 @pytest.mark.parametrize("mark", [{"status": "Cancelled"}, {"valid": False}])
