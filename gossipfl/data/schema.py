@@ -279,6 +279,16 @@ class Schema:
             unit or unit_of_name(name) for unit, name in zip(given, self.target, strict=True)
         )
 
+    @property
+    def column_units(self) -> dict[str, str]:
+        """The unit in which the model has each column of numbers and each target, or ""."""
+        inputs = {
+            name: rule.unit or unit_of_name(name)
+            for name, rule in self.named_rules.items()
+            if rule.kind == "number"
+        }
+        return dict(zip(self.target, self.units, strict=True)) | inputs
+
     def kind_of(self, column: str) -> ColumnKind:
         """What an input or a target measures. Without `kinds`, it follows from the other fields."""
         stored = dict(self.kinds).get(column)

@@ -16,7 +16,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import is_long
 from gossipfl.data.transforms.picture_inputs import PictureInputs
 from gossipfl.errors import ConfigError, StateError
-from gossipfl.exports.c_names import subtractions
+from gossipfl.exports.c_names import subtractions, with_units
 from gossipfl.exports.c_source import c_header, name_of
 from gossipfl.exports.formats.c_run import run_c
 from gossipfl.exports.formats.numpy_file import numpy_file
@@ -162,13 +162,17 @@ def _export(model: UsableModel, path: Path, form: Form, name: str | None) -> tup
         return tuple(lines)
     has_named_row = bool(schema.row_columns) and not (schema.pictures or takes_windows(schema))
     if has_named_row or schema.environment or not all(rule.is_plain for rule in schema.recipe):
-        lines.append(f"its features, in this order: {', '.join(schema.row_names)}")
+        lines.append(f"its features, in this order: {_listed_features(schema)}")
     lines += _pictures(schema.pictures, form) if schema.pictures else _windows(schema)
     if schema.classes:
         lines.append(f"its classes, in this order: {', '.join(schema.classes)}")
     if form == "c" and schema.offsets:
         lines.append(subtractions(schema))
     return tuple(lines)
+
+
+def _listed_features(schema: Schema) -> str:
+    return ", ".join(with_units(schema.row_names, schema, str))
 
 
 def _picture_onnx(
@@ -207,11 +211,11 @@ def _windows(schema: Schema) -> list[str]:
         f"units of training{': WAV files reach from -1 to 1' * is_audio}"
     ]
     if extractor := schema.extractor:
-        pairs = zip(schema.channel_names, extractor.scale, strict=True)
+        pairs = zip(with_units(schema.channel_names, schema, str), extractor.scale, strict=True)
         usual = ", ".join(f"{name} ({deviation:.3g})" for name, (_, deviation) in pairs)
         lines.append(f"its channels, in this order, with their usual deviation: {usual}")
     elif len(schema.row_names) == channels:
-        lines.append(f"its channels, in this order: {', '.join(schema.row_names)}")
+        lines.append(f"its channels, in this order: {_listed_features(schema)}")
     return lines
 
 

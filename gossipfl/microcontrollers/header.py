@@ -256,6 +256,7 @@ def device_module(facts: DeviceFacts) -> str:
     sizes = facts.sizes
     names = ("parameters", "layers", "units", "batch", "entries")
     room = ", ".join(f'"{name}": {sizes[f"{name.upper()}_MAX"]}' for name in names)
+    units = {name: unit for name, unit in schema.column_units.items() if unit}
     scale = "None"
     if facts.scale is not None:
         lists = (facts.scale.mean, facts.scale.inverse_deviation)
@@ -271,6 +272,7 @@ def device_module(facts: DeviceFacts) -> str:
             "",
             *(f"# {line}." for line in preparation(schema)),
             f"FEATURES = {schema.names!a}",
+            f"# The units of the readings: {units!a}",
             "# The number of a class is its place in this list.",
             f"CLASSES = {schema.classes!a}",
             "# For gossipfl_device.room.Room(**ROOM).",

@@ -18,7 +18,7 @@ from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.data.cells.unit_table import TEMPERATURE
+from gossipfl.data.cells.unit_table import DIFFERENCE, TEMPERATURE
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.filling import agreed_scale
@@ -58,12 +58,8 @@ BOUND_ROWS_MIN: Final = 10
 CROWD_SHARE: Final = 0.12
 CROWD_ROWS: Final = 3
 NEAR_DEVIATIONS: Final = 0.25
-# Quantities without a sign. A power, a flow, a pressure or a level can have one.
-_UNSIGNED: Final = frozenset({
-    *("irradiance", "light", "density", "molarity", "radioactivity", "share", "mass", "area"),
-    *("volume", "speed", "frequency", "duration", "resistance", "conductance", "conductivity"),
-    *("apparent power", "apparent energy", "information", "data rate"),
-})  # fmt: skip
+# The 0 of these scales is only a convention. "level" is that of decibels.
+_ARBITRARY_ZERO: Final = (TEMPERATURE, DIFFERENCE, "level", "angle")
 _OUTWARDS: Final = np.array([[-1.0], [1.0]])
 
 
@@ -113,7 +109,7 @@ def _crowd_at_zero(values: Float32Array | Float64Array) -> Mask:
 def _stops_at_zero(units: Sequence[str], is_crowded: Mask) -> Mask:
     """bool[k]: whether 0 is the floor of targets that were never negative.  units: k, or one."""
     quantities = [quantity_of(unit) for unit in units]
-    is_unsigned = np.array([quantity in _UNSIGNED for quantity in quantities])
+    is_unsigned = np.array([quantity not in ("", *_ARBITRARY_ZERO) for quantity in quantities])
     is_temperature = np.array([quantity == TEMPERATURE for quantity in quantities])
     return np.asarray(is_unsigned | (is_crowded & ~is_temperature))
 

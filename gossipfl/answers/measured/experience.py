@@ -30,7 +30,7 @@ class Experience:
     background: f32[BACKGROUND_ROWS, width], made-up rows that are distributed like the device's.
     slopes: f32[2, width, values] below and above the extent, or 0; see lines.py.
     floor, ceiling: f32[values], bounds at which a target often sits, and otherwise unlimited. The
-        floor is at least 0 for a target that cannot be negative; see `stops_at_zero`.
+        floor is at least 0 for a target that cannot be negative; see `_stops_at_zero`.
     correction: of a node's quick layer. Models have it in their parameters instead.
     is_private: its cluster has differential privacy, which does not cover it.
     """

@@ -6,14 +6,12 @@ from functools import lru_cache
 from typing import Final
 
 from gossipfl.common.vocabulary.names import name_key, split_unit
+from gossipfl.common.vocabulary.quantities import has_doubtful_unit, quantities_in, split_bare_unit
 from gossipfl.data.cells.unit_table import ALIASES, DIFFERENCE, TEMPERATURE, UNITS, USUAL
 from gossipfl.data.cells.unit_table import DEGREES as DEGREES
-from gossipfl.data.cells.words import split_bare_unit
 
 # Only their case tells these from each other.
 _MEGA: Final = re.compile(r"[ _.-](MWh?|mWh)$")
-# After these, (A) and (C) are phases.
-_OF_PHASES: Final = re.compile("energy|power|voltage", re.IGNORECASE)
 # In brackets, these are more often a phase, a kind of current, a calibration or a variance.
 _REMARKS: Final = frozenset({"B", "N", "S", "T", "d", "t", "ac", "ha", "st", "cal", "var", "ratio"})
 # Their m is no prefix, or no sensor has the other one.
@@ -76,10 +74,18 @@ def find_unit(text: str) -> str:
 @lru_cache(maxsize=256)  # each file of a folder asks many times
 def unit_of_name(column: str) -> str:
     """The unit in a column's name, such as "power [W]" or "consumption_kWh", or ""."""
+    unit = suggested_unit(column)
+    return "" if has_doubtful_unit(column, quantity_of(unit)) else unit
+
+
+@lru_cache(maxsize=256)
+def suggested_unit(column: str) -> str:
+    """`unit_of_name`, or a doubtful one, which counts only with further evidence."""
     rest, behind = split_unit(column)
     mega = _MEGA.search(rest)
     within = mega[1] if mega else find_unit(split_bare_unit(rest)[1])
-    if behind in ("A", "C") and (within or _OF_PHASES.search(rest)):
+    has_phases = {"energy", "power", "voltage"} & quantities_in(rest)
+    if behind in ("A", "C") and (within or has_phases):
         return within
     stated = "" if stated_unit(behind) in _REMARKS else stated_unit(behind)
     return find_unit(behind) or stated or within or find_unit(split_bare_unit(behind)[1])

@@ -10,10 +10,10 @@ from gossipfl.common.vocabulary.names import (
     CACHED_NAMES,
     UNIT_LENGTH,
     name_key,
-    name_words,
     split_unit,
     without_unit,
 )
+from gossipfl.common.vocabulary.quantities import split_bare_unit
 from gossipfl.data.cells.spreadsheets import without_marks
 
 # In lower case. "none" and "na" are not included, because they are also labels.
@@ -39,23 +39,6 @@ _CONTROLS: Final = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?"
     r"|(?!\s)[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ufeff]"
 )
-# Units that are a word of the name, as in "consumption_kWh" or "PowerW". Single letters are also
-# the names of phases and channels, so they count only after the name of their quantity.
-_BARE: Final = re.compile(
-    r"\b(?:in )?((?:k ?|kilo ?)?(?:w ?h|watt ?hours?)|k ?w|(?:kilo ?)?watts?|[hk]pa|mbar|psi"
-    r"|ppm|ppb|km ?h|kph|mph|m3(?: ?h)?|lit(?:er|re)s?|volts?|amps?|celsius|fahrenheit|deg ?[cf]"
-    r"|percent|pct|lux|rad|dbm)\b"
-)
-_AFTER_QUANTITY: Final = (
-    re.compile(r"(?:power|leistung|load|demand|pv|solar|grid|consumption)\b.*?\b(?:in )?(w)$"),
-    re.compile(r"(?:temp|temperature?)\b.*?\b(?:in )?([cf])$"),
-    re.compile(r"(?:pressure|druck)\b.*?\b(?:in )?(bar|pa)$"),
-    re.compile(r"(?:voltage|spannung|battery)\b.*?\b(?:in )?(v|m ?v)$"),
-    re.compile(r"(?:current|strom)\b.*?\b(?:in )?(m ?a)$"),
-    re.compile(r"(?:rain|rainfall|precip|precipitation|regen)\b.*?\b(?:in )?(mm)$"),
-)
-# A price per kWh is no energy.
-_PER: Final = re.compile(r"\b(?:per|pro|price|preis|cost|rate|tariff|eur|usd|gbp|ct|cents?|co2)\b")
 _GAPS: Final = re.compile(r"(?<=\w)[\s_.-]+(?=\w)|_")
 
 
@@ -96,20 +79,6 @@ def distinct_names(names: Sequence[str]) -> tuple[str, ...]:
         taken.add(own)
         found.append(own)
     return tuple(found)
-
-
-@lru_cache(4096)
-def split_bare_unit(name: str) -> tuple[str, str]:
-    """The words of a name without a unit that is one of them, and that unit in lower case or ""."""
-    words = name_words(name[-UNIT_LENGTH:])
-    if _PER.search(words.removesuffix(" per half hour")):
-        return words, ""
-    for pattern in (_BARE, *_AFTER_QUANTITY):
-        found = pattern.search(words)
-        if found:
-            before = words[: found.start(1)].removesuffix("in ")
-            return f"{before}{words[found.end() :]}".strip(), found[1].replace(" ", "")
-    return words, ""
 
 
 def _measured(name: str) -> str:

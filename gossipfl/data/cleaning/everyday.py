@@ -2,14 +2,12 @@
 
 from typing import Final
 
-from gossipfl.common.vocabulary.measurements import (
-    names_no_temperature,
-    names_power,
-    names_temperature,
-)
+from gossipfl.common.vocabulary.quantities import quantities_in
 from gossipfl.data.cells.units import find_unit, quantity_of
 
 OF_THERMOMETERS: Final = (-127.0, -196.6, -273.15, 85.0, 185.0, -45.0, 130.0, -46.85)
+# Thermometers are also named after their place, such as the flow of a heating.
+_ALSO_OF_THERMOMETERS: Final = {"flow", "current"}
 # Unit -> the range of everyday readings, in which a code is likelier a reading: a house exports
 # 999 W. The largest integers of registers, also in tenths, remain suspects.
 _USUAL: Final[dict[str, tuple[float, float]]] = {
@@ -31,7 +29,7 @@ def has_usual_range(unit: str) -> bool:
 
 def names_thermometer(name: str, unit: str) -> bool:
     quantity = quantity_of(find_unit(unit) or unit)
-    return quantity == "temperature" if quantity else names_temperature(name)
+    return quantity == "temperature" if quantity else "temperature" in quantities_in(name)
 
 
 def is_everyday(code: float, name: str, unit: str) -> bool:
@@ -39,7 +37,8 @@ def is_everyday(code: float, name: str, unit: str) -> bool:
     if names_thermometer(name, unit):
         return False
     unit = find_unit(unit) or unit
-    if code in OF_THERMOMETERS and (quantity_of(unit) or names_no_temperature(name)):
+    named = quantities_in(name)
+    if code in OF_THERMOMETERS and (quantity_of(unit) or named - _ALSO_OF_THERMOMETERS):
         return True
-    low, high = _USUAL.get(unit or ("W" if names_power(name) else ""), (0, 0))
+    low, high = _USUAL.get(unit or ("W" if "power" in named else ""), (0, 0))
     return low <= code <= high and code not in _OF_REGISTERS

@@ -7,7 +7,14 @@ from typing import Final
 import attrs
 
 from gossipfl.common.vocabulary.names import name_key, split_unit, without_unit
-from gossipfl.data.cells.units import conversion, measures_time, stated_unit, unit_of_name
+from gossipfl.data.cells.units import (
+    conversion,
+    measures_time,
+    quantity_of,
+    stated_unit,
+    suggested_unit,
+    unit_of_name,
+)
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat, factor_in
 from gossipfl.data.known_format import Doubt
@@ -77,6 +84,12 @@ def other_column(own: str, name: str, given: FileFormat) -> list[str]:
     return [Doubt(f"{own} is taken for {name}; {option} says which column it is")]
 
 
+def _confirmed_unit(name: str, other: str) -> str:
+    """The doubtful unit of a name, if the same column has one of that quantity elsewhere."""
+    unit = suggested_unit(name)
+    return unit if quantity_of(unit) == quantity_of(other) else ""
+
+
 def change_to(
     column: Column, name: str, unit: str, given: FileFormat, source: str
 ) -> tuple[tuple[float, float], list[str]]:
@@ -84,8 +97,8 @@ def change_to(
 
     name, unit: of the model's column.  Raises DataError for a unit of another quantity.
     """
-    own = column.measured_in
-    wanted = unit or unit_of_name(name)
+    wanted = unit or unit_of_name(name) or _confirmed_unit(name, column.measured_in)
+    own = column.measured_in or _confirmed_unit(column.name, wanted)
     if column.kind == "times" and not unit and measures_time(wanted):
         wanted = "s"  # models of release 0.2.0 and earlier ones, whatever the name says
     if own and not wanted:

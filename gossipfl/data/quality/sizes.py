@@ -7,7 +7,6 @@ import numpy as np
 from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.coarse import noise_floor
@@ -46,12 +45,13 @@ def lanes_of(schema: Schema, groups: int) -> tuple[Lane, ...]:
         return ()
     if schema.extractor:  # examples and their statistics have no readings
         return ()
+    units = schema.column_units
     return tuple(
         Lane(
             name=name,
             place=groups - width + places[0],
             offset=rule.offset,
-            unit=rule.unit or unit_of_name(name),
+            unit=units[name],
         )
         for name, places, rule in zip(names, schema.places, schema.rules, strict=True)
         if rule.kind == "number"

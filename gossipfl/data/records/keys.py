@@ -16,6 +16,12 @@ from gossipfl.common.vocabulary.diagnostics import (
 )
 from gossipfl.common.vocabulary.ids import may_name_message_id, names_message_id
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.quantities import (
+    final_quantity,
+    glued_unit,
+    has_phases,
+    names_length,
+)
 from gossipfl.common.vocabulary.secrets import names_secret
 from gossipfl.common.vocabulary.senders import names_origin
 from gossipfl.common.vocabulary.settings import (
@@ -54,14 +60,6 @@ _DATE: Final = re.compile(
     r"|(?:[A-Z][a-z]+,? )?(?:\d\d?[ -])?(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]*"
     r"[ -]+\d+\b.*\d\d"
 )
-_GLUED_UNIT: Final = re.compile(r"temp(?:in)?\d?([cf])$|(?:speed|gust)(mph)$|[rR]ain\w*_(in)$")
-# After these, a letter is a phase or a channel.
-_LETTERED: Final = re.compile(
-    r"(?i)power|volt|curr|energy|watt|amp|freq|phase|chan|line|input|output|port|relay|zone"
-    r"|(?:^|_)(?:[uivpqs]|pf|ch|ac|grid|load|sensor|pump|motor|tank|room|adc)$"
-)
-# After other words, a `meter` is a device.
-_LENGTH: Final = re.compile(r"(?i)base|height|alt|elev|depth|dist|level|visib|range|length|wave")
 _SPELLED: Final = {
     **dict.fromkeys(("meter", "metre", "meters", "metres"), "m"),
     **{"foot": "ft", "feet": "ft", "inch": "in", "inches": "in", "knot": "kn", "mile": "mi"},
@@ -125,20 +123,20 @@ def _is_time_cell(place: str, number: float, now_s: float) -> bool:
 def unit_of_key(name: str, beside: Collection[str] = ()) -> str:
     """The unit in the last part of a name, as in `total_m3`, or "".  beside: its message's keys."""
     key = name.rpartition(".")[2]
-    if glued := _GLUED_UNIT.search(key):
-        return find_unit(glued[glued.lastindex or 0])
+    if glued := glued_unit(key):
+        return find_unit(glued)
     if rate := re.search(r"_([^\W_]+)_(?:per_([^\W_]+)|(s|h|min|m2))$", key):
         spelled = "/".join(_SPELLED.get(each, each) for each in rate.groups() if each)
         return "mph" if spelled == "mi/h" else read_value(f"1 {spelled}")[1]
     unit = unit_of_name(key)
     (before, _, last) = key.rpartition("_")
-    is_current = last == "A" and re.search(r"(?i)(?:current|strom)$", before)
+    is_current = last == "A" and final_quantity(before) == "current"
     if is_current or (before and last in ("C", "F", "c", "f")):
         is_letter = any(each.lower().endswith(f"{before}_b".lower()) for each in beside)
-        is_phase = not (unit or is_current) and _LETTERED.search(before)
+        is_phase = not (unit or is_current) and has_phases(before)
         return "" if is_letter or is_phase else find_unit(last)
     if before and last in ("m", "meter", "metre"):
-        return "m" if _LENGTH.search(before) else unit
+        return "m" if names_length(before) else unit  # otherwise, a meter is a device
     if before and _SPELLED.get(last) in ("m", "ft", "in", "kn", "W/m²"):
         return _SPELLED[last]
     # Most letters are also phases, `in` is a direction, and `rad` is also radiation.

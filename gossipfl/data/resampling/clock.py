@@ -14,7 +14,7 @@ from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.common.vocabulary.measurements import names_sun
+from gossipfl.common.vocabulary.quantities import names_sun
 from gossipfl.data.cells.wallclock import elapsed
 from gossipfl.data.cells.zones import local_offsets, standard_offset, utc_offsets
 from gossipfl.data.resampling.signal import Signal

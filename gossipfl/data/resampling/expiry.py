@@ -67,13 +67,19 @@ def is_periodic(times: Float64Array) -> bool:
 
 
 def valid_until(
-    times: Float64Array, values: Float64Array, *, steps: float = 1.0, is_state: bool = False
+    times: Float64Array,
+    values: Float64Array,
+    *,
+    steps: float = 1.0,
+    is_state: bool = False,
+    stops: bool = True,
 ) -> Float64Array:
     """f64[n]: the time at which each reading expires, at the latest that of the next one.
 
     times: strictly ascending.
     steps: number of usual gaps for which the last reading before a failure stays valid.
     is_state: whether the values are states, which can stay the same for weeks.
+    stops: whether a value near 0 can be that of a machine at rest.
     """
     following = np.append(times[1:], np.inf)
     gaps = following - times
@@ -89,7 +95,7 @@ def valid_until(
         else:
             places = np.flatnonzero(is_silent)
             # A forecast must not hold the last watts of a solar inverter all night.
-            stays = _stays(times, values, places, STANDBY * (steps > 1))
+            stays = _stays(times, values, places, STANDBY * (steps > 1) if stops else -1)
             valid[places] = np.maximum(valid[places], stays)
     return np.asarray(np.minimum(following, times + np.minimum(valid, HOLD_S)))
 
@@ -107,7 +113,7 @@ def _stays(
     """Seconds for which the values at these places stay, in a log of changes.
 
     places: readings after which the logger was silent for long.
-    standby: share of the largest value up to which one is a rest.
+    standby: share of the largest value up to which one is a rest. Negative if none is.
     """
     _, which, counts = np.unique(values[places], return_inverse=True, return_counts=True)
     rests = counts[which] >= max(RESTS_MIN, RESTS_SHARE * len(places))

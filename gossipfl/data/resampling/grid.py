@@ -12,13 +12,15 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import HOUR_S
 from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.quantities import stops_when_off
+from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
 from gossipfl.data.cells.words import FLAGS
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
 from gossipfl.data.cleaning.meters import follow, without_dips
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.resampling.expiry import LATE, is_periodic, rhythm
-from gossipfl.data.resampling.inference import infer_kind
+from gossipfl.data.resampling.inference import infer_kind, suggests_radians
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.resampling.signal import (
     Signal,
@@ -67,7 +69,8 @@ def on_grid(
         return attrs.evolve(column, values=row_codes, measures=kind)
 
     column = attrs.evolve(column, kind="numbers", words=(), offset=0.0, measures=kind)
-    held = _held(times, values, kind, hold_s, how)
+    stops = stops_when_off(column.name, quantity_of(column.measured_in)) is not False
+    held = _held(times, values, kind, hold_s, how, stops=stops)
     if kind == "total":
         added = _added(times, values, edges, hold_s, how)
         return attrs.evolve(column, values=held.at(ends), added=added)
@@ -77,7 +80,7 @@ def on_grid(
 
     covered = 0.5 if how.for_forecast else 0.0
     if kind == "angle":
-        turn = 2 * np.pi if column.measured_in == "rad" else 360.0
+        turn = 2 * np.pi if suggests_radians(column) else 360.0
         means = held.directions(edges, covered, turn)
     else:
         means = held.means(edges, covered)
@@ -107,11 +110,19 @@ def switch_numbers(column: Column, *, is_label: bool = False) -> Float64Array | 
 
 
 def _held(
-    times: Float64Array, values: Float64Array, kind: ColumnKind, hold_s: float, how: Resampling
+    times: Float64Array,
+    values: Float64Array,
+    kind: ColumnKind,
+    hold_s: float,
+    how: Resampling,
+    *,
+    stops: bool = True,
 ) -> Signal:
     """Hold each reading until the next one comes, it expires, or the sensor reports a failure."""
     steps = 1.0 if how.for_forecast else PAUSE_STEPS
-    signal = level_signal(times, values, steps=steps, is_state=kind in ("state", "total"))
+    signal = level_signal(
+        times, values, steps=steps, is_state=kind in ("state", "total"), stops=stops
+    )
     failures = np.append(times[np.isnan(values)], np.inf)
     next_failures = failures[np.searchsorted(failures, signal.starts, side="right")]
     before_failures = np.nextafter(next_failures, 0)

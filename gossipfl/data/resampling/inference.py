@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
 from gossipfl.common.vocabulary.diagnostics import names_diagnostic, names_logger
-from gossipfl.common.vocabulary.measurements import (
+from gossipfl.common.vocabulary.quantities import (
     may_name_angle,
     names_direction,
     names_measurement,
@@ -24,7 +24,7 @@ from gossipfl.common.vocabulary.totals import (
     names_total,
 )
 from gossipfl.data.cells.unit_table import METERED
-from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
+from gossipfl.data.cells.units import quantity_of, stated_unit, suggested_unit, unit_of_name
 from gossipfl.data.cleaning.increases import is_never_counted
 from gossipfl.data.cleaning.meters import climbs, is_net, only_rises, restart_rows
 from gossipfl.data.kinds import ColumnKind
@@ -43,6 +43,8 @@ RISES_UNNAMED = 20
 ROWS_UNNAMED: Final = 100
 # Smallest number of rises for each fall that is no restart at 0.
 FALLS_APART: Final = 4
+# A whole turn in radians, with room for rounding.
+TURN_MAX: Final = math.tau + 0.1
 
 
 _MAY_ADD_UP: Final = ("", "length", "area", "mass", "charge", "information")
@@ -75,7 +77,7 @@ def infer_kind(column: Column, times: Float64Array | None) -> ColumnKind:
     middle = float(np.median(values[:: 1 + values.size // ROWS_UNNAMED])) + column.offset
     if names_diagnostic(name, quantity, middle):
         return "diagnostic"
-    if _is_angle(name, values, quantity) and not column.offset:
+    if _is_angle(column, values) and not column.offset:
         return "angle"
     is_amount = quantity in METERED or (
         quantity in _MAY_ADD_UP and names_amount(name) and not names_rate(name)
@@ -103,6 +105,7 @@ def presume_kind(name: str, unit: str, low: float, high: float) -> ColumnKind:
     quantity = quantity_of(symbol)
     is_open = not quantity and not names_measurement(name)
     is_named = may_name_angle(name) or unit.lower().startswith(("°", "deg"))
+    is_named |= suggested_unit(name) == "rad" and high - low < TURN_MAX
     if quantity == "angle" or (is_open and (is_named or (low, high) in ((0, 360), (-180, 180)))):
         # Sixteen compass points end at 337.5 degrees.
         is_radians = symbol == "rad" or abs(high - low - math.tau) < 0.1
@@ -118,14 +121,23 @@ def presume_kind(name: str, unit: str, low: float, high: float) -> ColumnKind:
     return "state" if is_open and not unit and is_switch else "level"
 
 
-def _is_angle(name: str, values: NDArray[np.floating], quantity: str) -> bool:
-    if quantity:
-        return quantity == "angle"
+def suggests_radians(column: Column) -> bool:
+    """Whether it is in radians, if it is an angle."""
+    return (column.measured_in or suggested_unit(column.name)) == "rad"
+
+
+def _is_angle(column: Column, values: NDArray[np.floating]) -> bool:
     low = float(values.min())
     high = float(values.max())
-    if not may_name_angle(name) or low < -180 or high > 360:
+    if suggests_radians(column):
+        # The bare word is also radiation, so the readings have to go all the way round.
+        is_round = bool(column.measured_in) or 0.9 * math.tau < high - low < TURN_MAX
+        return is_round and max(-low, high) < TURN_MAX
+    if quantity := quantity_of(column.measured_in):
+        return quantity == "angle"
+    if not may_name_angle(column.name) or low < -180 or high > 360:
         return False
-    return high - low > 270 or (names_direction(name) and high > 20)
+    return high - low > 270 or (names_direction(column.name) and high > 20)
 
 
 def _is_total(values: Float64Array, times: Float64Array | None, *, is_named: bool) -> bool:

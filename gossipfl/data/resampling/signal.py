@@ -101,14 +101,21 @@ NO_SIGNAL: Final = Signal(*np.zeros((3, 0)))
 
 
 def level_signal(
-    times: Float64Array, values: Float64Array, *, steps: float = 1.0, is_state: bool = False
+    times: Float64Array,
+    values: Float64Array,
+    *,
+    steps: float = 1.0,
+    is_state: bool = False,
+    stops: bool = True,
 ) -> Signal:
     """Each reading holds from its time until the next one, unless it expires before.
 
     times: ascending.  values: NaN where a row has no reading.  For the others, see `valid_until`.
     """
     times, values = _readings(times, values)
-    return Signal(times, valid_until(times, values, steps=steps, is_state=is_state), values)
+    return Signal(
+        times, valid_until(times, values, steps=steps, is_state=is_state, stops=stops), values
+    )
 
 
 def amount_signal(times: Float64Array, values: Float64Array, *, stamps_end: bool = False) -> Signal:

@@ -11,6 +11,7 @@ from gossipfl.data.cells.units import DEGREES, conversion, measures_time, stated
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling
 from gossipfl.data.recipe import CATEGORIES_MAX, ColumnRule
+from gossipfl.data.resampling.inference import infer_kind, suggests_radians
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.table import Column
 from gossipfl.data.transforms.constants import (
@@ -41,14 +42,18 @@ def rule_for(finding: Finding, choices: Choices) -> ColumnRule:
         unit = unit or "s"  # whatever the name says: 0:45:12 below "run (h)" is 2712 s
     elif measures_time(named):
         unit = unit or named  # see `change_to`
-    elif column.measured_in == "rad":
-        unit = unit or DEGREES
+    elif suggests_radians(column) and _is_angle(finding, choices):
+        unit = unit or DEGREES  # all models and curves take directions in degrees
     elif not named:
         unit = unit or column.unit
     if fill is None and not (missing or column.offset):
         return ColumnRule(unit=unit)
     usual = _median(column, unit) if fill is None else 0.0
     return ColumnRule(fill=usual, offset=column.offset, marked=marked, unit=unit).filled_with(fill)
+
+
+def _is_angle(finding: Finding, choices: Choices) -> bool:
+    return (choices.kinds.get(finding.name) or infer_kind(finding.column, None)) == "angle"
 
 
 def _has_stages(finding: Finding, choices: Choices) -> bool:

@@ -46,8 +46,8 @@ PROGRAM = '''"""{title}
 
     {answers} = predict(readings)    # [examples, {width}]
 
-readings: raw readings [examples, {shape}], in the same units as the training data.
-NaN stands for a missing one.
+readings: raw readings [examples, {shape}], in the UNITS below. Where these name none,
+the unit is that of the training data. NaN stands for a missing one.
 {summary}"""
 
 import base64

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.preprocessing.arrays import input_offsets
 from gossipfl.data.preprocessing.filling import code_table, fill_step, missing_among
 from gossipfl.data.transforms.steps import (
@@ -292,19 +291,17 @@ def legend(model: UsableModel) -> dict[str, list[str]]:
     sample_rate: of the rows, if that is known.
     classes, labels or values: names of the outputs.
     """
-    if own := _own_names(model):
-        return {"features": list(own[0]), VALUES: list(own[1])}
     schema = model.manifest.schema
+    own = _own_names(model)
     found = dict[str, list[str]]()
-    if not isinstance(schema.columns, int):
-        found["features"] = list(schema.row_names)
-        units = [
-            (rule.unit or unit_of_name(column)) if rule.kind == "number" and not place else ""
-            for rule, column in zip(schema.rules, schema.columns, strict=True)
-            for place in range(rule.width)
-        ]
+    if own or not isinstance(schema.columns, int):
+        found["features"] = list(own[0] if own else schema.row_names)
+        known = schema.column_units
+        units = [known.get(name, "") for name in found["features"]]
         if any(units):
             found["units"] = units
+    if own:
+        return found | {VALUES: list(own[1])}
     if schema.rate_hz:
         found["sample_rate"] = [f"{schema.rate_hz:g} Hz"]
     answer = answer_of(model)

@@ -160,7 +160,7 @@ def awaited_s(track: Track, wall_s: float) -> float:
     """After an outage of their address, sensors can report as rarely as they like."""
     if track.until_s >= wall_s or track.value is None or track.holds:
         return 0.0
-    return track.valid_s or track.pace.valid_s(track.recent, is_state=not track.is_number)
+    return track.valid_s or track.paced_s(is_state=not track.is_number)
 
 
 def _is_watched(track: Track) -> bool:

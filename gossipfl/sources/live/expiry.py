@@ -37,6 +37,11 @@ PAUSES = 2
 OUTLASTS: Final = 10
 
 
+def has_fallen_to_zero(recent: deque[float]) -> bool:
+    last = [*recent][-4:]
+    return len(last) == 4 and last[-1] < STANDBY * min(last[:-1]) and min(recent) >= 0
+
+
 @define
 class Pace:
     """When one sensor has reported.
@@ -45,6 +50,7 @@ class Pace:
     pauses: day since 1970 -> the longest gap that ended on it, for the last week.
     observed_s: sum of all gaps.
     timed_s: sum of the latest gaps, as far as they are alike.
+    has_rested: whether it has ever fallen to 0, paused, and come back.
     """
 
     report_s: float | None = None
@@ -54,6 +60,7 @@ class Pace:
     reports: int = 0
     observed_s: float = 0.0
     timed_s: float = 0.0
+    has_rested: bool = False
 
     def note(self, now_s: float, valid_s: float) -> None:
         """A reading has arrived.  valid_s: for how long the previous one was valid."""
@@ -96,17 +103,21 @@ class Pace:
         regular = sum(error <= max(usual / 3, JITTER_S) for error in errors)
         return usual if regular >= REGULAR_MIN * len(self.gaps) else None
 
-    def valid_s(self, recent: deque[float], *, is_state: bool) -> float:
-        """Seconds for which the latest reading is valid.  recent: the latest values."""
+    def valid_s(self, recent: deque[float], *, is_state: bool, stops: bool | None) -> float:
+        """Seconds for which the latest reading is valid.
+
+        recent: the latest values.  stops: see `stops_when_off`.
+        """
         timer_s = self._timer_s()
-        sizes = [abs(each) for each in recent][-4:]
         if is_state:
             # A compressor can switch regularly too, but only a timer repeats most states.
             repeats = sum(a == b for a, b in pairwise(recent))
             if timer_s is None or 2 * repeats < len(recent):
                 return math.inf
-        elif len(sizes) == 4 and sizes[-1] < STANDBY * min(sizes[:-1]) and min(recent) >= 0:
-            return HOLD_S  # A plug reports each second while its machine runs, and then one 0.
+        elif (self.has_rested if stops is None else stops) and has_fallen_to_zero(recent):
+            # A plug reports each second while its machine runs, and then one 0. A thermometer
+            # whose battery dies does the same, so the readings alone do not show a rest.
+            return HOLD_S
         valid_s = max(TIMER_GAPS * (timer_s or 0.0), VALID_MIN_S)
         if timer_s is None or self._longest_s > 0.9 * valid_s:  # more than a late or lost message
             valid_s = max(PAUSES * self._longest_s, valid_s)

@@ -101,7 +101,7 @@ def _has_stopped(track: Track, connected_s: float, now_s: float) -> bool:
         return False
     # A switch never expires, but a day shows its usual pauses.
     pace = track.pace
-    valid_s = track.pace.valid_s(track.recent, is_state=not track.is_number)
+    valid_s = track.paced_s(is_state=not track.is_number)
     if math.isinf(valid_s) and pace.observed_s >= DAY_S:
         valid_s = PAUSES * max(pace.pauses.values(), default=DAY_S)
     return silent_s > min(valid_s, 2 * DAY_S)

@@ -7,8 +7,8 @@ from typing import Final
 
 from gossipfl.common.addresses import Address
 from gossipfl.common.vocabulary.diagnostics import names_diagnostic
-from gossipfl.common.vocabulary.measurements import names_compass
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.quantities import names_compass
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name

@@ -63,6 +63,7 @@ def decode_track(plain: dict[str, Any]) -> Track:
         reports=int(own["reports"]),
         observed_s=_number(own["observed_s"]),
         timed_s=_number(own["timed_s"]),
+        has_rested=own.get("has_rested") is True,
     )
     pace.gaps.extend(map(_number, own["gaps"]))
     value = plain["value"]

@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 import numpy as np
 from attrs import define, field
 
-from gossipfl.data.cells.units import find_unit
+from gossipfl.common.vocabulary.quantities import stops_when_off
+from gossipfl.data.cells.units import find_unit, quantity_of, stated_unit
 from gossipfl.data.cells.words import clean_text, is_missing
 from gossipfl.data.cleaning.codes import (
     APART_IF_RARE,
@@ -26,7 +27,7 @@ from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.readings import Summary
 from gossipfl.data.resampling.signal import COVERED_MIN
 from gossipfl.sources.live.driver import Sensor, Value
-from gossipfl.sources.live.expiry import VALID_MIN_S, Pace
+from gossipfl.sources.live.expiry import VALID_MIN_S, Pace, has_fallen_to_zero
 
 # Cycles in a row with one reading above 0 that show amounts. A meter can restart just once while
 # the node is off.
@@ -182,6 +183,8 @@ class Track:
         """scale: factor and offset from the unit of the reading to that of the column."""
         end_s = self._add_up(now_s)
         self.is_late = False
+        if end_s < now_s <= self.until_s and has_fallen_to_zero(self.recent):
+            self.pace.has_rested = True
         value = self._checked(value, scale)
         if self.value is None or self.at_s is None or self.until_s < now_s:
             self.pace.report_s = None
@@ -271,6 +274,11 @@ class Track:
             total += value
         self.sums = total, count + 1
 
+    def paced_s(self, *, is_state: bool) -> float:
+        """Seconds for which the sensor's pace lets the latest reading be valid."""
+        stops = stops_when_off(self.name, quantity_of(stated_unit(self.unit)))
+        return self.pace.valid_s(self.recent, is_state=is_state, stops=stops)
+
     def _end_s(self, now_s: float) -> float:
         """When the latest reading expires, or now if that is earlier."""
         end_s = min(now_s, self.until_s)
@@ -279,7 +287,7 @@ class Track:
         if self.holds or self.at_s is None or end_s - self.at_s <= VALID_MIN_S:
             return end_s
         is_state = not self.is_number or self.kind == "state"
-        return min(end_s, self.at_s + self.pace.valid_s(self.recent, is_state=is_state))
+        return min(end_s, self.at_s + self.paced_s(is_state=is_state))
 
     def _add_up(self, now_s: float) -> float:
         """Adds the time since the last call to the row. Returns `_end_s`."""

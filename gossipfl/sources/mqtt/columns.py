@@ -7,7 +7,7 @@ from typing import Final
 import attrs
 from attrs import define
 
-from gossipfl.common.vocabulary.measurements import suggests_measurement
+from gossipfl.common.vocabulary.quantities import suggests_measurement
 from gossipfl.common.vocabulary.states import names_mode, names_occurrence
 from gossipfl.data.cells.senses import sense_of_name
 from gossipfl.data.cells.words import MISSING_NUMBERS

@@ -9,7 +9,7 @@ from shlex import quote
 from typing import Any, Final
 
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.common.vocabulary.measurements import may_name_energy
+from gossipfl.common.vocabulary.quantities import may_name_energy
 from gossipfl.data.cells.units import conversion
 from gossipfl.tasks.live.predictions import Ahead, Prediction, reading
 

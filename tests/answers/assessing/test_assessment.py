@@ -205,6 +205,17 @@ def test_only_a_target_that_cannot_be_negative_stays_so(train, model):
     assert train("balance").predict(heat) < -9
 
 
+@pytest.mark.parametrize(
+    ("unit", "stops"), [("W", True), ("kWh", True), ("m³/h", True), ("°C", False), ("dB", False)]
+)
+def test_a_target_with_a_unit_stops_at_zero_unless_that_is_a_convention(tmp_path, unit, stops):
+    outdoor = np.random.default_rng(0).uniform(-8, 10, 200)
+    lines = "".join(f"{each:.2f},{17 - each:.2f}\n" for each in outdoor)
+    (tmp_path / "log.csv").write_text(f"outdoor,heat [{unit}]\n{lines}", encoding="utf-8")
+    model = gossipfl.train(tmp_path / "log.csv", target="heat", linear=True)
+    assert model.predict([[28]]) == pytest.approx(0 if stops else -11, abs=1)
+
+
 def test_what_another_device_has_met_counts(model):
     features, power = readings(100, 1)
     met = [Met.in_rows(features + shift, power[:, None] - shift, 4) for shift in (0, 20)]

@@ -102,6 +102,15 @@ def test_a_plug_that_reports_changes_stays_in_standby(tmp_path):
     assert (table.find("sensor.power").numbers()[205:300] == 2).all()
 
 
+@pytest.mark.parametrize(("name", "holds"), [("plug.power", True), ("cold.temperature", False)])
+def test_the_last_zero_in_a_log_of_changes_holds_only_for_a_machine(tmp_path, name, holds):
+    rows = [(60 * minute, "compressor", 300 + minute % 7) for minute in range(600)]
+    rows += [(60 * minute, name, 4 + minute % 7 / 10) for minute in range(100)]
+    rows.append((6000, name, 0))
+    path = write(tmp_path / "log.csv", "last_changed,entity_id,state", sorted(rows))
+    assert (resampled(path, "compressor", 300).table.find(name).numbers()[-1] == 0) == holds
+
+
 @pytest.mark.parametrize("zone", ["Asia/Kolkata", "Europe/Berlin"])
 def test_days_begin_at_local_midnight_also_when_clocks_change(tmp_path, zone):
     rows = ((1800 * i, i % 97, i % 5) for i in range(48 * 100))

@@ -129,14 +129,34 @@ def test_a_sensor_that_reports_changes_in_bursts_never_expires():
     ("value", "holds"),
     [
         (lambda number: number % 2 == 0, True),
-        (lambda number: 800.0 + number if number < 30 else 0.0, True),
         (lambda number: number < 30, False),
         (lambda number: 0.0, False),
     ],
 )
-def test_switches_and_machines_at_rest_hold_unless_a_timer_has_stopped(value, holds):
+def test_switches_hold_unless_a_timer_has_stopped(value, holds):
     bench, _, _ = play([1] * 30, value)
     assert (bench.at(50_000).value("a") is not None) == holds
+
+
+@pytest.mark.parametrize(
+    ("name", "unit", "holds"),
+    [
+        ("plug.power", "", [True, True]),
+        ("washer", "W", [True, True]),
+        ("washer", "", [False, True]),
+        ("cold.temperature", "", [False, False]),
+        ("room", "°C", [False, False]),
+    ],
+)
+def test_a_last_zero_holds_for_a_machine_and_for_a_sensor_that_has_come_back(name, unit, holds):
+    bench = Bench(row_s=3600)
+    found = []
+    for start_s in (0, 60_000):
+        for second in range(31):
+            value = 4.0 + second / 100 if second < 30 else 0.0
+            bench.at(start_s + second).put(name, value, unit=unit)
+        found.append(bench.at(start_s + 50_000).value(name) is not None)
+    assert found == holds
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.quantities import quantities_in
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.blanks import are_far
@@ -44,18 +44,18 @@ EFFECT: Final = 0.25
 SMALL_SHARE: Final = 0.1
 # Under differential privacy, fewer targets far outside the scale can be a heavy tail.
 FAR_SHARE: Final = 0.25
-# Names for a conversion: the usual units of a quantity, the most usual first, and its words.
-QUANTITIES: Final = (
-    (("°C", "°F", "K"), ("temp",)),
-    (("bar", "psi", "kPa", "hPa", "Pa"), ("press", "druck", "presi")),
-    (("m³/h", "L/min", "L/s", "L/h"), ("flow", "durchfluss", "débit", "caudal")),
-    (("A", "mA"), ("current", "strom", "courant", "corriente")),
-    (("kW", "W"), ("power", "leistung", "puissance", "potencia")),
-    (("V", "mV"), ("volt", "spannung", "tension")),
-    (("m/s", "km/h", "mph", "kn"), ("speed", "wind", "vitesse", "velocidad", "geschwindigkeit")),
-    (("kWh", "Wh"), ("energy", "energie", "énergie", "energía")),
-)
-TEMPERATURES: Final = QUANTITIES[0][0]
+TEMPERATURES: Final = ("°C", "°F", "K")
+# Names for a conversion: the usual units of each quantity, the most usual first.
+QUANTITIES: Final = {
+    "temperature": TEMPERATURES,
+    "pressure": ("bar", "psi", "kPa", "hPa", "Pa"),
+    "flow": ("m³/h", "L/min", "L/s", "L/h"),
+    "current": ("A", "mA"),
+    "power": ("kW", "W"),
+    "voltage": ("V", "mV"),
+    "speed": ("m/s", "km/h", "mph", "kn"),
+    "energy": ("kWh", "Wh"),
+}
 # Registers hold temperatures as whole numbers of these parts of a degree.
 FRACTIONS: Final = {"tenths": 0.1, "hundredths": 0.01}
 
@@ -343,9 +343,8 @@ def _sample(rows: Dataset) -> Dataset:
 
 
 def _units_of(lane: Lane) -> tuple[str, ...]:
-    key = name_key(lane.name)
-    for units, stems in QUANTITIES:
-        if lane.unit in units or (not lane.unit and any(stem in key for stem in stems)):
+    for quantity, units in QUANTITIES.items():
+        if lane.unit in units or (not lane.unit and quantity in quantities_in(lane.name)):
             return units
     return ()
 

@@ -11,6 +11,7 @@ from attrs import define, field
 from gossipfl.common.listing import first_names
 from gossipfl.common.vocabulary.diagnostics import names_diagnostic
 from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.quantities import quantities_in
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.words import Names
@@ -247,5 +248,5 @@ def _has_celsius(name: str, names: Collection[str]) -> bool:
     """Whether `temperature_f` or `tF` stands beside `temperature` or `tC`."""
     stem = _FAHRENHEIT.sub("", name)
     others = (stem.rstrip(" _.-"), *(stem + end for end in ("c", "C", "celsius", "Celsius")))
-    is_warmth = bool(re.search(r"(?i)temp|\.t$", stem))
+    is_warmth = "temperature" in quantities_in(stem) or stem.lower().endswith(".t")
     return stem != name and is_warmth and any(each in names for each in others)

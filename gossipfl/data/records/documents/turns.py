@@ -6,8 +6,8 @@ from typing import Any, Final, Literal
 
 from attrs import define, field
 
-from gossipfl.common.vocabulary.measurements import suggests_measurement
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.quantities import suggests_measurement
 from gossipfl.common.vocabulary.senders import (
     may_name_sender,
     names_address,

@@ -17,7 +17,7 @@ from gossipfl.common.machine_names import own_name
 from gossipfl.common.systems import system
 from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.config import CALLS_FOLDER, SOURCES, NodeConfig
-from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.units import suggested_unit
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.runtime.state.home import Home
@@ -41,7 +41,7 @@ def lessons_path(state: Path, machine: str, targets: Sequence[str], horizon: int
 
 
 def _key(targets: Sequence[str], horizon: int) -> str:
-    names = [name_key(without_unit(name) if unit_of_name(name) else name) for name in targets]
+    names = [name_key(without_unit(name) if suggested_unit(name) else name) for name in targets]
     return f"{zlib.crc32(repr((names, horizon)).encode()):08x}"
 
 

@@ -13,7 +13,7 @@ import numpy as np
 
 from gossipfl.common.vocabulary.ids import names_row_number
 from gossipfl.common.vocabulary.names import name_key, without_unit
-from gossipfl.data.cells.units import unit_of_name
+from gossipfl.data.cells.units import suggested_unit, unit_of_name
 from gossipfl.data.cells.words import find_name, is_missing
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.cleaning.sparse import stray_columns
@@ -126,7 +126,7 @@ class LessonRows:
 
 @lru_cache(maxsize=COLUMNS_MAX)
 def _identity(name: str) -> str:
-    return name_key(without_unit(name) if unit_of_name(name) else name)
+    return name_key(without_unit(name) if suggested_unit(name) else name)
 
 
 def _find_twins(names: Iterable[str]) -> set[str]:
