@@ -44,11 +44,12 @@ class LessonColumns:
         named = [name for name, own in self._config.columns if own]
         for path, targets in self._paths().items():
             named += targets
-            convert = LessonRows(self._config.format, targets).convert
+            lesson_rows = LessonRows(self._config.format, targets)
             # Training reports an error.
             with suppress(StateError), closing(open_lessons(path, writes=False)) as store:
+                lesson_rows.reserve(x for part in store.read_parts(ROWS_MAX) for x in part)
                 for lessons in store.read_parts(ROWS_MAX):
-                    rows += convert(lessons)
+                    rows += lesson_rows.convert(lessons)
         if not rows:
             return None
         table = as_table(rows)

@@ -58,3 +58,19 @@ async def test_phones_that_hear_other_access_points_learn_each_others_rooms(
         for machine in (phone, tablet):
             answers = [await ask(machine, scan(rng, names, room)) for room in names]
             assert [each.get("class") for each in answers] == names
+
+
+async def test_a_new_sensor_is_added_after_a_thousand_stray_names(
+    autojump_clock, cluster, phone, rng
+):
+    lessons = rooms(rng, 160)
+    for number, lesson in enumerate(lessons):
+        lesson["readings"] |= {f"tag {number} {letter}": -80 for letter in "abcdefghijkl"}
+    for lesson in lessons[100:]:
+        lesson["readings"]["co2"] = float(rng.uniform(400, 900))
+    async with cluster.open():
+        await teach(phone, lessons[:100])
+        await trio.sleep(30)
+        await teach(phone, lessons[100:])
+        await trio.sleep(180)
+        assert schema_of(phone).row_columns == ("outdoor", "pressure", "co2")

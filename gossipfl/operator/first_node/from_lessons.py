@@ -179,7 +179,7 @@ class LessonModels:
         """As from a file with these rows, except that numbers are never classes."""
         config = self._device.config.machines[machine]
         targets = task.options["target"]
-        rows = LessonRows(config.format, targets).convert(lessons)
+        rows = LessonRows(config.format, targets).reserve(lessons).convert(lessons)
         headings = headings_of(rows)
         kept = further_inputs(as_table(rows), targets)
         predict = _choose_prediction(lessons)

@@ -5,9 +5,9 @@ import io
 import math
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Self
 
 import numpy as np
 
@@ -30,6 +30,8 @@ SOURCE: Final = "the lessons"
 # The newest lessons that definitions and charts see, and their columns.
 ROWS_MAX: Final = 5000
 COLUMNS_MAX: Final = 1024
+# Names that are counted at a time. Passing phones, for example, bring new ones without end.
+COUNTED_MAX: Final = 16 * COLUMNS_MAX
 # In a column with this share of numbers, texts are failed readings.
 NUMBERS_SHARE: Final = 0.8
 # Sets of names whose meaning is remembered.
@@ -71,10 +73,21 @@ class LessonRows:
         self._headings = {self._identify(heading): heading for heading in headings}
         self._plans: dict[object, list[_Lane | None]] = {}
         self._lanes: dict[FileFormat, dict[str, _Lane | None]] = {}
+        self._reserved: Container[str] | None = None
 
     def _identify(self, name: str) -> str:
         identity = _identity(name)
         return f"={name}" if identity in self._twins else identity
+
+    def reserve(self, lessons: Iterable[Result]) -> Self:
+        """Keep the columns for the most frequent names of these lessons, and not for the first."""
+        counts = Counter[str]()
+        for lesson in lessons:
+            counts.update(lesson.readings[-1].keys())
+            if len(counts) > COUNTED_MAX:
+                counts = Counter(dict(counts.most_common(COLUMNS_MAX)))
+        self._reserved = dict(counts.most_common(COLUMNS_MAX - len(self._targets)))
+        return self
 
     def convert(self, lessons: Sequence[Result]) -> list[Cells]:
         """The newest row of each lesson with its values, by the headings."""
@@ -101,7 +114,7 @@ class LessonRows:
         given = format_of_readings(lesson, self._today)
         lanes = self._lanes.setdefault(given, {})
         for key in lesson.readings[-1]:
-            if key not in lanes:
+            if key not in lanes and (self._reserved is None or key in self._reserved):
                 lanes[key] = self._lane(key, given, {})
         return [*map(lanes.get, lesson.readings[-1]), *targets]
 
