@@ -47,10 +47,11 @@ def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
     return TrainedModel(manifest, np.concatenate(layers), scale, temperature=model.temperature)
 
 
-def without_positions(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedModel:
-    """Without the positions that hardly moved in its rows, unless `kept` names them.
+def without_local_columns(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedModel:
+    """Without the columns with too many texts, and the positions that hardly moved in its rows.
 
-    Their scales and pieces would show all members where the device is. Raises ConfigError.
+    Their scales and pieces would show all members where the device is.
+    kept: the positions that stay. Raises ConfigError.
     """
     schema = model.manifest.schema
     if model.scale is None or schema.windowing.rows > 1:
@@ -61,7 +62,8 @@ def without_positions(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedM
     for (name, rule), (place, *_) in zip([*rules.items()], schema.places, strict=False):
         is_secret = rule.kind == "number" and is_coordinate(name) and not find_name(name, kept)
         mean = model.scale.mean[place] + rule.offset
-        if is_secret and is_constant(mean, deviations[place], is_coordinate=True):
+        is_fixed = is_secret and is_constant(mean, deviations[place], is_coordinate=True)
+        if is_fixed or rule.is_local:
             del rules[name]
     if len(rules) == len(schema.row_columns):
         return model
@@ -70,7 +72,8 @@ def without_positions(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedM
         fewer = evolve(as_read(schema), columns=rules, recipe=schema.recipe and rules.values())
         narrow = translate(model, evolve(model.manifest, schema=fewer))
     if narrow is None:
-        raise ConfigError("the model shows a position that hardly moves: train it --without that")
+        name = next(name for name in schema.row_columns if name not in rules)
+        raise ConfigError(f"only own models can have a column like {name}: train it --without that")
     return narrow
 
 

@@ -19,7 +19,7 @@ from gossipfl.api.series import is_panel, stacked
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
-from gossipfl.data.known_format import doubts
+from gossipfl.data.known_format import Converted, doubts
 from gossipfl.data.matching import read_matched
 from gossipfl.data.preprocessing.arrays import (
     CUT,
@@ -211,7 +211,7 @@ def _without_texts(examples: Array, schema: Schema) -> list[str]:
 
 
 def _told(inputs: Inputs) -> Inputs:
-    warn_caller(inputs.notes)
+    warn_caller(note for note in inputs.notes if not isinstance(note, Converted))
     if len(inputs.table) > 1:  # in a single row, it is an ordinary gap
         warn_caller(notes_on_blank(inputs.blank))
     return inputs

@@ -59,7 +59,6 @@ def command(
     from gossipfl.cli.output.models import describe_layers
     from gossipfl.cli.output.reports import print_lines, print_rounding
     from gossipfl.data.recordings.folder import has_recordings, testing_part
-    from gossipfl.data.schema_inference.hints import dropped_columns
     from gossipfl.exports.model_files import write_model_file
     from gossipfl.exports.rounding import compare
     from gossipfl.offline_training.run import train_baseline
@@ -78,8 +77,7 @@ def command(
     def show(proposal: "Proposal | FolderProposal") -> None:
         hints.extend(proposal.hints)
         doubts.extend(getattr(proposal, "doubts", ()))
-        dropped = dropped_columns(getattr(proposal, "findings", ()), proposal.schema)
-        for note in (*proposal.notes, *dropped):
+        for note in proposal.remarks:
             click.echo(f"note: {note}", err=True)
 
     manifest, given = spec.begin(data, show)

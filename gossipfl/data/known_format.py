@@ -26,6 +26,12 @@ class OtherStep(str):
     __slots__ = ()
 
 
+class Converted(str):
+    """A note that a column was converted between two stated units. It is no warning in Python."""
+
+    __slots__ = ()
+
+
 class Doubt(str):
     """A note on a guess that changes results, or on a file that contradicts earlier ones.
 

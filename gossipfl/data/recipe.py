@@ -14,7 +14,10 @@ from gossipfl.errors import ConfigError
 
 Kind = Literal["number", "flag", "category", "clock"]
 KINDS: Final = ("number", "flag", "category", "clock")
+# The texts of a column in a cluster's definition, of which release 0.12 refuses more, and in a
+# model that stays on its device.
 CATEGORIES_MAX: Final = 32
+LOCAL_CATEGORIES_MAX: Final = 256
 # Periods of times in seconds.
 PERIODS: Final = {"day": 86_400.0, "week": 604_800.0, "year": 31_556_952.0}
 STEP_MIN_S = 1e-3
@@ -72,8 +75,8 @@ class ColumnRule:
             raise ConfigError(f"a column is {', '.join(KINDS)}, not {self.kind!r}")
         if (self.kind == "category") != bool(self.values):
             raise ConfigError("categories have values, and only they do")
-        if len(set(self.values)) != len(self.values) or len(self.values) > CATEGORIES_MAX:
-            raise ConfigError(f"a category has up to {CATEGORIES_MAX} values, each named once")
+        if len(set(self.values)) != len(self.values) or len(self.values) > LOCAL_CATEGORIES_MAX:
+            raise ConfigError(f"a category has up to {LOCAL_CATEGORIES_MAX} distinct values")
         if self.kind == "clock" and self.unit not in PERIODS:
             raise ConfigError(f"the period of a clock is {', '.join(PERIODS)}, not {self.unit!r}")
 
@@ -87,6 +90,11 @@ class ColumnRule:
     def is_plain(self) -> bool:
         """Whether the input equals the reading, unless that is missing."""
         return self.kind in ("number", "flag") and not self.marked and not self.offset
+
+    @property
+    def is_local(self) -> bool:
+        """Whether it has too many texts for the definition of a cluster."""
+        return len(self.values) > CATEGORIES_MAX
 
     def with_plain_texts(self, texts: Iterable[str]) -> Self:
         """This rule with each of these texts in place of its opaque name."""

@@ -12,7 +12,7 @@ from gossipfl.data.cells.numbers import FLOAT32_MAX, NumberParser, find_decimal,
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.kinds import ColumnKind
-from gossipfl.data.known_format import NOTHING_KNOWN, Doubt, KnownFormat
+from gossipfl.data.known_format import NOTHING_KNOWN, Converted, Doubt, KnownFormat
 from gossipfl.errors import DataError
 
 Rows = NDArray[np.int64] | NDArray[np.bool_]
@@ -256,6 +256,9 @@ def joined(source: str, tables: Sequence[Table]) -> Table:
             if "" in units and len(units) > 1:
                 named = next(filter(None, units))
                 notes.append(Doubt(f"{column.name}: taken for {named} in files that name no unit"))
+            own = column.measured_in
+            for unit in (x for x in units if conversion(x, own) != (1.0, 0.0)):
+                notes.append(Converted(f"{column.name}: converted from {unit} to {own}"))
         elif column.name:
             notes.append(f"{column.name}: {UNLIKE}; left out")
     for name in dict.fromkeys(name for table in tables for name in table.names):

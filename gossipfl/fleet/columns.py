@@ -16,8 +16,8 @@ _TEXT_ADVICE: Final[dict[TextReason, str]] = {
     "asked": "A node with the cluster's key adds them while it runs, or says in its log why not.",
     "numbers": "The cluster has numbers there. Write these instead, or leave it out with {option}.",
     "unlabelled": "Their answers are guesses, until a device with labels has these texts too.",
-    "refused": f"A column has at most {CATEGORIES_MAX} texts, and names stay on the device. Write "
-    "fewer different ones, or leave the column out with {option}.",
+    "refused": f"A cluster has at most {CATEGORIES_MAX} texts of a column and no names, and this "
+    "device cannot add them. Write fewer different ones, or leave the column out with {option}.",
 }
 
 

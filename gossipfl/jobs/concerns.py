@@ -34,7 +34,7 @@ class Concerns:
     had_question: the machines that had one when the node last ran.
     lacking: for each machine, the columns that its newest files lack, as far as that is known.
     unused: the device's columns that it has asked its cluster to add.
-    positions: its columns with a position that hardly moves.
+    local: its columns that the cluster never gets in full, such as a fixed position.
     changed: set, and then replaced, when these or the problems change.
     changes: counts those of the problems, also of their words.
     """
@@ -43,7 +43,7 @@ class Concerns:
         """context: of the first job.  tasks: the names of the further ones."""
         self.lacking: dict[str, Collection[str]] = {}
         self.unused: tuple[str, ...] = ()
-        self.positions: tuple[str, ...] = ()
+        self.local: tuple[str, ...] = ()
         self.changed = Flag()
         self.changes = 0
         self._context = context
@@ -117,10 +117,10 @@ class Concerns:
             return [evolve(problem, advice=f"{problem.advice} {CONVERT_IN_PROGRAM}")]
         return [problem]
 
-    def note_unused(self, columns: Collection[str], positions: Collection[str] = ()) -> None:
-        if (tuple(columns), tuple(positions)) != (self.unused, self.positions):
+    def note_unused(self, columns: Collection[str], local: Collection[str] = ()) -> None:
+        if (tuple(columns), tuple(local)) != (self.unused, self.local):
             self.unused = tuple(columns)
-            self.positions = tuple(positions)
+            self.local = tuple(local)
             self._announce()
 
     def _announce(self) -> None:

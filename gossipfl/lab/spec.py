@@ -3,6 +3,7 @@
 Each field is a flag of the commands and a keyword of the Python functions that take its class.
 """
 
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -103,6 +104,7 @@ class PartitionSpec:
     def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> "Manifest":
         """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError."""
         from gossipfl.exports.model_files import read_model_file
+        from gossipfl.lab.studies.devices import note_remarks
         from gossipfl.tasks.manifests import continued_manifest, make_manifest
 
         like = self.source
@@ -112,7 +114,7 @@ class PartitionSpec:
             return continued_manifest(name, start, spec, cluster, given)
         if self.group is not None:
             spec = evolve(spec, without=(*spec.without, self.group))
-        return make_manifest(name, spec, cluster, like=like)
+        return make_manifest(name, spec, cluster, like=like, show=partial(note_remarks, like))
 
 
 @frozen(kw_only=True)

@@ -62,10 +62,10 @@ class TrainSpec(ModelSpec):
         return (self.front_end or "none") if (self.models or 1) > 1 else super().wanted_extractor
 
     def choices(self) -> "Choices":
-        """A position stays only in models from which `without_positions` can remove it."""
+        """A local column stays only in models from which `without_local_columns` can remove it."""
         is_plain = not (self.model or self.standardise or self.task or self.horizon)
         is_plain &= (self.window, self.basis, self.quantise) == (1, "identity", "none")
-        return evolve(super().choices(), keeps_positions=is_plain)
+        return evolve(super().choices(), keeps_local=is_plain)
 
     def begin(
         self, data: "Path | Arrays", show: "Show | None" = None

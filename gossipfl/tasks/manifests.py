@@ -8,7 +8,7 @@ import attrs
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel, UsableModel
-from gossipfl.answers.translating import without_positions
+from gossipfl.answers.translating import without_local_columns
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.common.listing import first_names
@@ -171,7 +171,7 @@ def continued_manifest(
         refuse("start", "int8 start")
     start = first_of(start)  # the others would cost a cluster many times the bytes
     if cluster.start is not None:  # all members get it
-        start = without_positions(start)
+        start = without_local_columns(start)
     old = start.manifest
     is_private = bool(cluster.privacy)
     training = TrainingSettings() if is_private else old.training  # noised steps have their own
@@ -476,7 +476,8 @@ def scale_hints(spec: ModelSpec, made: Manifest) -> list[str]:
 def default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
     """Number of pieces of each column without --pieces."""
     own_layers = spec.linear or (spec.model is not None and spec.model.layers is not None)
-    is_table = schema.windowing.length == 1 and not schema.dimensions and schema.width <= PIECED
+    shared_width = schema.width - sum(rule.width for rule in schema.recipe if rule.is_local)
+    is_table = schema.windowing.length == 1 and not schema.dimensions and shared_width <= PIECED
     is_table = is_table and not schema.extractor
     default = "example" if cluster.privacy else "feature"
     plain = (spec.standardise or default).removeprefix(

@@ -195,8 +195,8 @@ def knows(machine, material: str) -> bool:
     return find_text(material, rule.values) >= 0
 
 
-async def test_an_endless_stream_of_texts_gets_a_note(cluster, autojump_clock):
-    a = found(cluster, Device("a"))
+async def test_too_many_texts_get_a_note_on_a_device_without_an_own_model(cluster, autojump_clock):
+    a = found(cluster, Device("a"), own_offsets=False)
     path = cluster.folder / "a.csv"
     async with cluster.open():
         for day in range(3):
@@ -209,7 +209,7 @@ async def test_an_endless_stream_of_texts_gets_a_note(cluster, autojump_clock):
                 file.writelines(f"{5 + n / 9},3,12,{word},9\n" for word in words for n in range(6))
             await trio.sleep(60)
         assert len(cluster.operator.manifest.schema.named_rules["material"].values) <= 32
-        assert "at most 32 texts" in str(problems(a))
+        await until(lambda: "at most 32 texts" in str(problems(a)), within_s=90)
 
 
 async def test_a_larger_machine_widens_the_target_without_a_question(cluster, autojump_clock):

@@ -11,7 +11,7 @@ from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
-from gossipfl.data.recipe import ColumnRule
+from gossipfl.data.recipe import LOCAL_CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema import CLASSES_MAX, Schema
 from gossipfl.data.transforms.constants import JITTER
 
@@ -81,7 +81,7 @@ def with_own_positions(schema: Schema, own: Schema, columns: Collection[str]) ->
 def _grown(rule: ColumnRule, own: ColumnRule) -> ColumnRule:
     if rule.kind == "flag" and own.kind == "number":
         return evolve(rule, kind="number")
-    return with_texts(rule, own.values) if rule.kind == "category" else rule
+    return with_texts(rule, own.values, LOCAL_CATEGORIES_MAX) if rule.values else rule
 
 
 def _with_fills(base: Schema, rules: dict[str, ColumnRule], own: Schema) -> list[ColumnRule]:

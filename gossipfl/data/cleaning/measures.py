@@ -17,7 +17,7 @@ from gossipfl.data.cells.units import (
 )
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat, factor_in
-from gossipfl.data.known_format import Doubt
+from gossipfl.data.known_format import Converted, Doubt
 from gossipfl.data.table import Column
 from gossipfl.errors import DataError
 
@@ -117,6 +117,8 @@ def change_to(
     if column.is_duration and column.example:
         note = f"{column.name}: {column.example} is taken for hours and minutes"
         return change, [Doubt(f"{note}; {option.replace('UNIT', 'min')} reads minutes and seconds")]
+    if own and wanted and change != SAME and not (column.is_duration or given.has_unit(name)):
+        return change, [Converted(f"{without_unit(column.name)}: converted from {own} to {wanted}")]
     if bool(own) == bool(wanted) or (not own and given.has_unit(name)):
         return change, []
     note = (

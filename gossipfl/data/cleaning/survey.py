@@ -18,7 +18,7 @@ from gossipfl.data.cleaning.identifiers import has_identifiers, is_personal
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.sparse import stray_columns
 from gossipfl.data.cleaning.timeline import are_durations, join_clock
-from gossipfl.data.recipe import CATEGORIES_MAX
+from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN, LOCAL_CATEGORIES_MAX
 from gossipfl.data.table import Column, Table
 from gossipfl.data.transforms.constants import is_constant, sound_moments
 
@@ -29,6 +29,9 @@ TOTAL: Final = "only rises, as totals do (--increase uses what is added per row)
 TIME_OF_DAY: Final = "taken for the time of day (--use-column makes it a duration)"
 PERSONAL: Final = "seems to name people or things (--use-column puts its texts into the model)"
 FIXED_POSITION: Final = "a position that hardly moves, which only own models of tables use"
+MANY_TEXTS: Final = f"over {CATEGORIES_MAX} different texts, which only own models of tables use"
+# The reasons of columns that a device keeps to itself.
+LOCAL: Final = (FIXED_POSITION, MANY_TEXTS)
 QUARTER_S: Final = 900.0
 # What `mosquitto_sub -F %J` and Node-RED write beside a message. The length of its payload would
 # tell whether it has `true` or `false`.
@@ -174,8 +177,16 @@ def _kind(column: Column, *, is_time: bool, is_stray: bool) -> tuple[Kind, str]:
     if is_flag(words):
         return "flag", ""
     if len(words) > CATEGORIES_MAX or len(words) > max(2, present / 2):
+        recurs = len(words) <= min(LOCAL_CATEGORIES_MAX, present / CLASS_ROWS_MIN)
+        if recurs and not is_personal(column):
+            return "text", MANY_TEXTS
         return "text", f"{len(words):,} different texts"
     return "category", PERSONAL if is_personal(column) else ""
+
+
+def is_local(column: Column) -> bool:
+    """Whether only the own model of its device can read it."""
+    return _kind(column, is_time=True, is_stray=False)[1] in LOCAL
 
 
 def is_fixed_position(column: Column) -> bool:

@@ -37,14 +37,14 @@ def has_levels(column: Column) -> bool:
     return bool(((levels < 0) | (levels > 1)).any() and np.ptp(levels) > 0)
 
 
-def with_texts(rule: ColumnRule, texts: Iterable[str]) -> ColumnRule:
+def with_texts(rule: ColumnRule, texts: Iterable[str], most: int = CATEGORIES_MAX) -> ColumnRule:
     """A category or a switch that also knows these texts, until it is full."""
     known = rule.values or STATES
     keys = {*map(label_key, known)}
     values = [*known]
     for text in texts:
         is_new = label_key(text) not in keys and state_of(text, rule) < 0
-        if is_new and find_text(text, tuple(values)) < 0 and len(values) < CATEGORIES_MAX:
+        if is_new and find_text(text, tuple(values)) < 0 and len(values) < most:
             keys.add(label_key(text))
             values.append(text)
     return rule.of_texts(values, marked=rule.marked) if len(values) > len(known) else rule

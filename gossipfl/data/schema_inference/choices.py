@@ -35,7 +35,7 @@ class Choices:
     windowing: the user's, before a task has adapted it to the rows of a log.
     plugin: name of an installed task, or "".
     more_classes: those of other devices, which the file lacks.
-    keeps_positions: whether those that hardly move are inputs. Not for the model of a cluster.
+    keeps_local: whether the `LOCAL` columns of survey.py are inputs. Not for a cluster's model.
     stays_local: whether the schema stays on its device, so that it may hold readings.
     """
 
@@ -58,7 +58,7 @@ class Choices:
     windowing: Windowing = attrs.field(factory=Windowing)
     plugin: str = ""
     more_classes: tuple[str, ...] = ()
-    keeps_positions: bool = False
+    keeps_local: bool = False
     stays_local: bool = False
 
     @property

@@ -11,7 +11,7 @@ from gossipfl.data.cells.units import measures_time, stated_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.identifiers import is_personal
 from gossipfl.data.cleaning.left_out import as_chosen
-from gossipfl.data.cleaning.survey import FIXED_POSITION, TOTAL, Finding
+from gossipfl.data.cleaning.survey import FIXED_POSITION, LOCAL, TOTAL, Finding
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
@@ -100,13 +100,13 @@ def choose_inputs(
 ) -> list[Finding]:
     wanted = {spelling(name, table, "name one of them in --use-column") for name in choices.columns}
     wanted |= set(past)
-    wanted |= {f.name for f in findings if choices.keeps_positions and f.reason == FIXED_POSITION}
     without = {spelling(name, table, "name one of them in --without") for name in choices.without}
     targets = {f.name for f in findings if f.reason == "to be predicted"} - set(past)
 
     def suits(finding: Finding) -> bool:
         usable = finding.kind not in ("time", "text", "empty")
-        return (finding.name in wanted and usable) or finding.is_input
+        is_kept = choices.keeps_local and finding.reason in LOCAL
+        return (finding.name in wanted and usable) or finding.is_input or is_kept
 
     left = [f for f in findings if f.name and f.name not in without | targets]
     chosen = [finding for finding in left if suits(finding)]

@@ -13,7 +13,7 @@ from gossipfl.data.cells.units import conversion, stated_unit
 from gossipfl.data.cells.words import FLAGS, find_name
 from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.cleaning.meters import only_rises
-from gossipfl.data.cleaning.survey import TOTAL, Finding, survey
+from gossipfl.data.cleaning.survey import MANY_TEXTS, TOTAL, Finding, survey
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.examples import without_sentinels
 from gossipfl.data.preprocessing.labels import labels_of
@@ -191,20 +191,17 @@ def _completed(table: Table, columns: Sequence[Column]) -> Table:
 
 
 def as_devices_find(
-    findings: Sequence[Finding], devices: Iterable[Table], increases: Collection[str]
+    findings: Sequence[Finding], devices: Iterable[Table], settled: Collection[str]
 ) -> tuple[Finding, ...]:
     """The findings of the joined rows, without the inputs that the devices leave out.
 
     Joined rows hide what a node sees: the totals of several devices do not only rise, and their
     constants differ.
     devices: the rows of each, in order. They are read only while a column is undecided.
-    increases: totals whose increases are used, so that they stay inputs.
+    settled: those that the user leaves out, and totals whose increases are used.
     """
-    undecided = {
-        each.name: list[Finding]()
-        for each in findings
-        if each.is_input and each.name not in increases
-    }
+    inputs = (each.name for each in findings if each.is_input)
+    undecided = {name: list[Finding]() for name in inputs if not find_name(name, settled)}
     kept = set[str]()
     for table in devices:
         first = table.columns[:1]  # only this one can enumerate the rows
@@ -228,7 +225,7 @@ def as_devices_find(
 def _decided(joined: Finding, of_devices: Sequence[Finding]) -> Finding:
     """A total or a row number shows on one device, if it falls on no other."""
     deciding = [each for each in of_devices if _counts(each)] or of_devices
-    if not deciding or any(each.is_input for each in deciding):
+    if not deciding or any(each.reason in ("", MANY_TEXTS) for each in deciding):
         return joined
     own = deciding[0]
     # --use-column needs the kind that all rows have together.

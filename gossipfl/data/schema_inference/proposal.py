@@ -15,7 +15,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.channels import TIME, counting, describe_channels
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.pace import describe_rate
-from gossipfl.data.cleaning.survey import FIXED_POSITION, Finding, survey
+from gossipfl.data.cleaning.survey import FIXED_POSITION, MANY_TEXTS, Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
@@ -48,6 +48,7 @@ from gossipfl.data.schema_inference.columns import (
 from gossipfl.data.schema_inference.extractors import with_extractor
 from gossipfl.data.schema_inference.hints import (
     classes_without_windows,
+    dropped_columns,
     find_hints,
     restarting_totals,
     rising_targets,
@@ -93,6 +94,11 @@ class Proposal:
     def rows(self) -> int:
         """Number of rows in use."""
         return len(self.examples.timeline.table)
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """What each command that learns by this schema has to say about it."""
+        return *self.notes, *dropped_columns(self.findings, self.schema)
 
 
 def _without_counting(finding: Finding) -> Finding:
@@ -252,7 +258,7 @@ class Proposer:
             # Other machines and callers may lack readings even if this file has all.
             rules = {each.name: with_fill(rules[each.name], each, choices) for each in chosen}
         for each in () if choices.stays_local else chosen:
-            if not (choices.keeps_positions and each.reason == FIXED_POSITION):
+            if not (choices.keeps_local and each.reason == FIXED_POSITION):
                 rules[each.name] = without_readings(rules[each.name], each)
         recipe = [*rules.values(), *(ColumnRule(kind="clock", unit=p) for p in choices.clock)]
         if all(rule == ColumnRule() for rule in recipe):
@@ -308,7 +314,12 @@ class Proposer:
             return findings
         from gossipfl.data.schema_inference.fleet_table import as_devices_find
 
-        return as_devices_find(findings, self._as_nodes(self._devices), self.choices.increases)
+        if self.windowing == WHOLE_ROWS and not self.is_series:  # see `without_local_texts`
+            findings = tuple(
+                Finding(x.column, "category") if x.reason == MANY_TEXTS else x for x in findings
+            )
+        settled = *self.choices.increases, *self.choices.without
+        return as_devices_find(findings, self._as_nodes(self._devices), settled)
 
     def _as_nodes(self, devices: Iterable[Table]) -> Iterator[Table]:
         """The rows that each device would survey as a first node."""
@@ -351,7 +362,7 @@ class Proposer:
         others = (x.name for x in table.columns if x.kind != "times" and not self.is_channel(x))
         unused = (*signal.groups, *filter(None, [signal.clock]), *others)
         without = (*choices.without, *unused)
-        self.choices = attrs.evolve(choices, without=without, keeps_positions=False)
+        self.choices = attrs.evolve(choices, without=without, keeps_local=False)
         findings = tuple(map(_without_counting, survey(whole.table, targets)))
         schema = Proposer.schema(self, whole, findings, None)
         schema = attrs.evolve(schema, rate_hz=signal.rate_hz, groups=signal.groups, step_s=0.0)

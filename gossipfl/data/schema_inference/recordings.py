@@ -61,6 +61,11 @@ class FolderProposal:
     hints: tuple[str, ...]
 
     @property
+    def remarks(self) -> tuple[str, ...]:
+        """See `Proposal`."""
+        return self.notes
+
+    @property
     def doubts(self) -> tuple[str]:
         """Advice for a model that is no better than a guess."""
         found = self.collection

@@ -163,7 +163,7 @@ class LocalDefiner:
         if any(count >= CLASS_ROWS_MIN for count in lacks) or context.concerns.unused:
             grows = context.definitions is not None and context.definitions.grows
             self._due_s = min(self._due_s, now_s + PATIENCE_S * grows)
-        if context.concerns.positions:  # the cluster never gets them
+        if context.concerns.local:  # so it need not wait for the cluster
             self._due_s = min(self._due_s, now_s)
         looks_at_once = self._answering.is_separate or self._stands_alone or self._takes_any_column
         if not (looks_at_once or now_s >= self._due_s):
@@ -200,7 +200,7 @@ class LocalDefiner:
         if self._former is not None and self._former.target == base.target:
             kept = self._former.optional if limits.columns != () else ()
             schema = extend(base, self._former, kept, limits.fixed)
-            is_local = self._answering.is_separate or self._context.concerns.positions
+            is_local = self._answering.is_separate or self._context.concerns.local
             schema = with_own_positions(schema, self._former, base.row_columns if is_local else ())
         schema = propose_beside(schema, self._data.read_tables(), limits)
         self._former = schema
@@ -228,7 +228,7 @@ class LocalDefiner:
             return None
         former = self._former.optional if self._former else ()
         concerns = self._context.concerns
-        return sorted({*concerns.unused, *concerns.positions, *former})
+        return sorted({*concerns.unused, *concerns.local, *former})
 
     def _barred_columns(self) -> list[str]:
         """The classes of other tasks, which a cluster that grows does not add either."""

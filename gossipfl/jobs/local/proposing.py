@@ -15,7 +15,7 @@ from gossipfl.data.cleaning.survey import FIXED_POSITION
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of
 from gossipfl.data.preprocessing.switches import with_texts
-from gossipfl.data.recipe import CLASS_ROWS_MIN, ColumnRule
+from gossipfl.data.recipe import CLASS_ROWS_MIN, LOCAL_CATEGORIES_MAX, ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.schema_inference.proposal import Proposal, Proposer
@@ -88,7 +88,7 @@ def _with_constant_texts(schema: Schema, table: Table, fixed: Collection[str]) -
         texts, places = labels_of(column)
         used = places[~column.missing]
         if len(used) >= CLASS_ROWS_MIN and np.ptp(used) == 0:
-            rules[name] = with_texts(rules[name], [texts[used[0]]])
+            rules[name] = with_texts(rules[name], [texts[used[0]]], LOCAL_CATEGORIES_MAX)
     return evolve(schema, recipe=rules.values()) if schema.recipe else schema
 
 
@@ -103,7 +103,7 @@ def choices_of(schema: Schema) -> Choices:
 
 def _propose(own: OwnTable, targets: Sequence[str], choices: Choices) -> Proposal:
     table = own.table
-    choices = evolve(_for_table(choices, table), keeps_positions=True, stays_local=True)
+    choices = evolve(_for_table(choices, table), keeps_local=True, stays_local=True)
     if own.are_lessons:
         choices = _for_lessons(choices, table, targets)
     elif own.has_values:

@@ -22,7 +22,7 @@ from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.errors import TooFewRows
 from gossipfl.lab.gains.fleet import Fleet
 from gossipfl.lab.simulation.experiment import Experiment, needs_arrays, run
-from gossipfl.lab.simulation.own_fit import Answering
+from gossipfl.lab.simulation.own_fit import Answering, without_local_texts
 from gossipfl.lab.simulation.population import Rows
 from gossipfl.lab.spec import PRIVATE_ROUNDS
 from gossipfl.lab.studies.live import FinalModels
@@ -108,7 +108,8 @@ class Trial:
         loss = shared.manifest.loss
         for name in new:
             holdout = holdouts[name]
-            outputs = _with_scale_of(holdout.earlier, shared).outputs(holdout.later.features)
+            later = without_local_texts(holdout.later, shared.manifest.schema)
+            outputs = _with_scale_of(holdout.earlier, shared).outputs(later.features)
             together = holdout.losses_of(self._within_limits(outputs, known), loss)
             parts = [each.earlier.targets for each in holdouts.values() if each is not holdout]
             fixed = holdout.fixed_losses(cast(Targets, np.concatenate(parts)), loss)

@@ -1,6 +1,6 @@
 """Reads the devices of a comparison, and holds back the later rows of each."""
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -21,7 +21,6 @@ from gossipfl.data.datasets.devices import (
     read_own_files,
 )
 from gossipfl.data.format import FileFormat
-from gossipfl.data.known_format import doubts
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.quality.screen import Screened
 from gossipfl.data.readers.typed.rows import InMemory
@@ -32,7 +31,7 @@ from gossipfl.data.schema_inference.hints import restarting_totals
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
-from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
+from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.holdout import LAST_QUARTER, SUCCESSIVE, Holdout, Stretch
@@ -164,9 +163,9 @@ def read_whole_devices(
     notes = list[str]()
 
     def show(proposal: "Proposal | FolderProposal") -> None:
-        notes.extend(proposal.notes)
+        notes.extend(proposal.remarks)
         if isinstance(proposal, Proposal):
-            notes.extend(_describe_constants(proposal, (*spec.choices().without, column or "")))
+            notes.extend(_describe_constants(proposal))
             table = proposal.examples.timeline.table
             totals = restarting_totals(table, proposal.kinds, proposal.findings, proposal.schema)
             notes.extend(totals)
@@ -191,18 +190,13 @@ def read_whole_devices(
         manifest = manifest_of_devices("comparison", whole, column, spec, show=show)
         devices = read_devices(whole, task_of(manifest.schema).builder, column, spec.format)
         _check_count(len(devices))
-    names_by_doubt = dict[str, list[str]]()
-    for device in devices:
-        for doubt in doubts(device.examples.notes if device.examples else ()):
-            names_by_doubt.setdefault(doubt, []).append(device.name)
-    for doubt, names in names_by_doubt.items():
-        notes.append(doubt if len(names) == len(devices) else f"{first_names(names, 3)}: {doubt}")
+    notes += notes_on_rows(devices)
     return manifest, devices, [*dict.fromkeys(notes)]
 
 
-def _describe_constants(proposal: Proposal, without: Collection[str]) -> Iterator[str]:
+def _describe_constants(proposal: Proposal) -> Iterator[str]:
     """A column such as a machine's size can explain why devices differ, but nodes leave it out."""
-    known = (*proposal.schema.row_columns, *proposal.schema.target, *without)
+    known = (*proposal.schema.row_columns, *proposal.schema.target)
     for finding in proposal.findings:
         column = finding.column
         is_left_out = finding.kind == "constant" and find_name(finding.name, known) is None

@@ -80,7 +80,7 @@ def _define(file: LogFile, spec: ModelSpec, on_note: Callable[[str], None]) -> M
 
     def show(proposal: object) -> None:
         if isinstance(proposal, Proposal):
-            for note in (*proposal.notes, *proposal.hints):
+            for note in (*proposal.remarks, *proposal.hints):
                 on_note(f"{file.machine}: {note}")
 
     history = evolve(spec, format=file.history_format())

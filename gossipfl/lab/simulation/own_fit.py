@@ -11,6 +11,8 @@ from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray, Vector
 from gossipfl.data.dataset import Dataset, joined_rows
+from gossipfl.data.recipe import CATEGORIES_MAX
+from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.learning.own.ensemble import Change
 from gossipfl.learning.own.training import Moment, OwnTraining
@@ -41,6 +43,21 @@ class Answering:
     model: TrainedModel
     uses_shared: bool = True
     twin: Callable[[Float32Array], Float32Array] | None = None
+
+
+def without_local_texts(rows: Dataset, schema: Schema) -> Dataset:
+    """One device's raw rows as the shared model of a real cluster would read them.
+
+    That lacks the texts beyond its limit, and all those of a device that has too many by itself.
+    """
+    for rule, places in zip(schema.rules, schema.places, strict=True):
+        if rule.is_local:
+            rows = rows.with_features(rows.features.copy(), rows.columns)
+            texts = rows.features[:, places.start : places.stop - rule.marked]
+            has_too_many = (texts == 1).any(0).sum() > CATEGORIES_MAX
+            is_unknown = texts[:, 0 if has_too_many else CATEGORIES_MAX :].any(1)
+            texts[is_unknown] = rule.fill
+    return rows
 
 
 def fit_once(own: OwnTraining, shared: Vector, now: Moment, division: Division) -> None:

@@ -9,7 +9,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
-from gossipfl.answers.local.definition import is_separate
+from gossipfl.answers.local.definition import is_separate, is_table
 from gossipfl.answers.own_models import cluster_decay, recipe_of
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.learner import PrivateLearner
@@ -30,7 +30,7 @@ from gossipfl.data.transforms.statistics import (
 from gossipfl.errors import DataError
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.network import FRAME_OVERHEAD_BYTES
-from gossipfl.lab.simulation.own_fit import UNDIVIDED, Division
+from gossipfl.lab.simulation.own_fit import UNDIVIDED, Division, without_local_texts
 from gossipfl.lab.simulation.private import (
     begin_batch,
     begin_privately,
@@ -205,8 +205,11 @@ class Population:
         seed = self.seeds[node]
         basis = manifest.input_basis()
         train, held, division = self._divide(node)
-        judged = None if held is None else prepare(basis, held, scale)
-        rows = prepare(basis, train, scale)
+        schema = manifest.schema
+        judged = None if held is None else prepare(basis, without_local_texts(held, schema), scale)
+        rows = prepare(basis, without_local_texts(train, schema), scale)
+        has_local_texts = any(rule.is_local for rule in schema.recipe) and is_table(manifest)
+        learns_locally = has_local_texts or is_separate(manifest)
         learner: Learner
         if manifest.privacy:
             learner = PrivateLearner(manifest.model(), rows, judged, manifest.privacy)
@@ -234,7 +237,7 @@ class Population:
             has_offsets=manifest.has_offsets,
             holds_out=self.own_validation > 0,
             has_company=len(self) > 1,
-            local_rows=(train, held) if self.own_validation and is_separate(manifest) else None,
+            local_rows=(train, held) if self.own_validation and learns_locally else None,
             division=division,
         )
 

@@ -2,9 +2,8 @@
 
 import itertools
 import math
-import sys
 from collections.abc import Iterator, Mapping, Sequence
-from functools import lru_cache
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -37,7 +36,13 @@ from gossipfl.lab.simulation.private import units_of_device
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
-from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices
+from gossipfl.lab.studies.devices import (
+    holdout_of,
+    manifest_of_devices,
+    note_once,
+    note_remarks,
+    notes_on_rows,
+)
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
 from gossipfl.protocol.compression.plugin import check_own_codec
@@ -139,7 +144,8 @@ def _manifest(spec: SimulationSpec) -> Manifest:
     if spec.rows.partition != "by-group" or spec.cluster.start is not None:
         return spec.rows.manifest("simulation", learning, spec.cluster)
     data = spec.rows.source
-    return manifest_of_devices("simulation", data, spec.rows.group, learning, spec.cluster)
+    show = partial(note_remarks, data)
+    return manifest_of_devices("simulation", data, spec.rows.group, learning, spec.cluster, show)
 
 
 def _are_devices(spec: SimulationSpec, schema: Schema) -> bool:
@@ -166,7 +172,7 @@ def _rows_of_devices(
     reserve = (task.trial or Trial).reserve
     devices = read_devices(data, task.builder, spec.rows.group, given)
     problems = [f"{each.name} gets no node: {each.problem}" for each in devices if each.problem]
-    _note_once(str(spec.rows.group), *problems)
+    note_once(str(spec.rows.group), *notes_on_rows(devices), *problems)
     parts = [(x, *reserve(x.examples, schema, spec.held_back)) for x in devices if x.examples]
     if not parts:
         raise DataError(f"no device has an example; {problems[0]}")
@@ -221,7 +227,7 @@ def _learning(spec: SimulationSpec) -> ModelSpec:
     notes = (
         f"{flag_of(name)} is ignored: the model of --start has its own task" for name in ignored
     )
-    _note_once(spec.cluster.start, *notes)
+    note_once(spec.cluster.start, *notes)
     return attrs.evolve(spec.learning, tasks=(), given=spec.learning.given - {*ignored})
 
 
@@ -236,7 +242,7 @@ def _screen(
     if isinstance(spec.rows.source, Arrays):  # they need not be in the order of time
         return Usable(rows, groups)
     usable = screen_groups(rows, groups, manifest, spec.learning.format, nodes, names)
-    _note_once(rows.source, *usable.notes)
+    note_once(rows.source, *usable.notes)
     return usable
 
 
@@ -258,6 +264,7 @@ def _rows(
         readings = task.builder.read_examples(data, given).dated
     else:
         readings = task.builder.read(data, given)
+    note_once(readings.source, *readings.notes)
     if test is None:
         test = data.test if isinstance(data, Arrays) else testing_part(data)
     tested = task.builder.read(test, given) if test else None
@@ -314,11 +321,5 @@ def _faults(path: Path | None, nodes: int) -> FaultScript:
         return QUIET
     script = read_script(path)
     script.check(nodes)
-    _note_once(path, *notes_on_events(script))
+    note_once(path, *notes_on_events(script))
     return script
-
-
-@lru_cache(maxsize=4)  # all runs of a command have the same notes: start, devices, rows and script
-def _note_once(file: str | Path, *notes: str) -> None:
-    for note in notes:
-        print(f"note: {note}", file=sys.stderr)

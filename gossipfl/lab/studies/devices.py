@@ -1,15 +1,19 @@
 """The manifest and the rows of a cluster whose nodes are real devices."""
 
-from collections.abc import Iterable, Iterator
+import sys
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import lru_cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
 
 import attrs
 
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.common.listing import escaped, first_names
 from gossipfl.common.systems.links import show_file
-from gossipfl.data.datasets.devices import device_files, labelled_files, largest_device
+from gossipfl.data.datasets.devices import DeviceRows, device_files, labelled_files, largest_device
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.readers.device_formats import DividedFormat
@@ -21,6 +25,30 @@ from gossipfl.tasks.manifests import DEFAULT_CLUSTER, Show, make_manifest
 from gossipfl.tasks.registry import chosen_task
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from gossipfl.tasks.task import Task
+
+if TYPE_CHECKING:
+    from gossipfl.data.schema_inference.proposal import Proposal
+    from gossipfl.data.schema_inference.recordings import FolderProposal
+
+
+@lru_cache(maxsize=8)  # all runs of a command have the same few kinds of notes
+def note_once(file: str | Path, *notes: str) -> None:
+    for note in notes:
+        print(f"note: {escaped(note)}", file=sys.stderr)
+
+
+def note_remarks(source: object, proposal: "Proposal | FolderProposal") -> None:
+    note_once(str(source), *proposal.remarks)
+
+
+def notes_on_rows(devices: Sequence[DeviceRows]) -> Iterator[str]:
+    """What reading has left out or converted. A note names its devices, unless all have it."""
+    names_by_note = dict[str, list[str]]()
+    for device in devices:
+        for note in device.examples.notes if device.examples else ():
+            names_by_note.setdefault(note, []).append(device.name)
+    for note, names in names_by_note.items():
+        yield note if len(names) == len(devices) else f"{first_names(names, 3)}: {note}"
 
 
 def holdout_of(task: Task | type[Task]) -> type[Holdout] | None:

@@ -12,7 +12,7 @@ from attrs import evolve
 from gossipfl.cluster.additions import Additions
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.cells.machines import match_columns
-from gossipfl.data.cleaning.survey import is_fixed_position
+from gossipfl.data.cleaning.survey import is_local
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.schema_inference.outline import Outline, coarse_range
 from gossipfl.fleet.columns import describe_passing, describe_texts
@@ -42,6 +42,8 @@ READ_MAX_S: Final = 1800.0
 EXCHANGES_MAX: Final = 1024
 # Seconds after which the owner is told of texts that the cluster has not added.
 PATIENCE_S: Final = 60.0
+# The texts that the cluster's next definition, or else the local one, usually has.
+_AWAITED: Final = ("asked", "refused")
 
 _Look = tuple[list[Question], UnknownTexts]
 
@@ -64,7 +66,7 @@ class RowWatch:
         self._started_s = trio.current_time()
         self._needs_evidence = False
         self._texts_asked_s = math.inf
-        self._positions: set[str] = set()
+        self._local: set[str] = set()
         self._passing: dict[str, list[str]] = {}
         self._questions: dict[str, list[Question]] = {}
 
@@ -99,9 +101,7 @@ class RowWatch:
         signs = self._signs()
         evidence = self._evidence_signs()
         additions = await self._find()
-        self._context.concerns.note_unused(
-            [each.name for each in additions.columns], sorted(self._positions)
-        )
+        self._context.concerns.note_unused([x.name for x in additions.columns], sorted(self._local))
         self._seen = signs
         self._evidence = evidence
         self._due_s = trio.current_time() + self._read_pause_s
@@ -133,7 +133,14 @@ class RowWatch:
                 for x in self._context.job.sources.values()
             ],
             is_overdue,
+            self._knows_all_texts,
         )
+
+    @property
+    def _knows_all_texts(self) -> bool:
+        """Whether local definitions have the texts that the cluster lacks."""
+        rows = (job.answering.rows for job in self._jobs)
+        return all(x and x.screening.unknown_texts < CLASS_ROWS_MIN for x in rows)
 
     def _evidence_signs(self) -> object:
         exchanges = (min(job.model.mixer.applied, EXCHANGES_MAX) for job in self._jobs)
@@ -230,10 +237,10 @@ class RowWatch:
         if lessons := self._columns.read_lessons(name):
             finder.add_machine(*lessons, given)
         for rows in filter(None, (table, lessons and lessons[0])):
-            self._positions.update(x.name for x in rows.columns if is_fixed_position(x))
-        if outline is None or table is None:
-            return [], {}
-        return [], finder.add_machine(table, outline, given)
+            self._local.update(x.name for x in rows.columns if is_local(x))
+        texts = finder.add_machine(table, outline, given) if table and outline else {}
+        self._local.update(x for x, (_, reason) in texts.items() if reason == "refused")
+        return [], texts
 
     def _has_question_of_units(self, name: str) -> bool:
         concerns = self._context.concerns
@@ -257,13 +264,15 @@ class RowWatch:
             return
         concerns = self._context.concerns
         concerns.note(name, NAMES, concerns.ask(name, questions))
-        if any(reason == "asked" for _, reason in texts.values()):  # a definition ends this agent
+        if self._knows_all_texts:
+            texts = {name: own for name, own in texts.items() if own[1] != "refused"}
+        if any(reason in _AWAITED for _, reason in texts.values()):  # a definition ends this agent
             self._texts_asked_s = min(self._texts_asked_s, trio.current_time())
         is_overdue = trio.current_time() - self._texts_asked_s >= PATIENCE_S
         problems = [
             describe_texts(column, rows, reason)
             for column, (rows, reason) in texts.items()
-            if is_overdue or reason != "asked"
+            if is_overdue or reason not in _AWAITED
         ]
         if passing := self._passing.get(name):
             problems.append(describe_passing(passing))

@@ -12,7 +12,7 @@ from attrs import frozen
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.answers.translating import without_positions
+from gossipfl.answers.translating import without_local_columns
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.opaque_texts import known_form
@@ -72,7 +72,7 @@ def fitted(model: TrainedModel, cluster: Manifest) -> Float32Array:
     model = model.as_shared()
     if model.manifest.layers != cluster.layers:
         model = first_of(model)
-    model = without_positions(model, cluster.schema.row_columns)
+    model = without_local_columns(model, cluster.schema.row_columns)
     _refuse([*find_differences(model.manifest, cluster)])
     sources = _sources(model, cluster)
     width = cluster.schema.inputs

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from gossipfl.data.format import PLAIN, FileFormat
-from gossipfl.data.known_format import KnownFormat, decode_known, doubts
+from gossipfl.data.known_format import Converted, Doubt, KnownFormat, decode_known, doubts
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
@@ -185,7 +185,7 @@ def read_later(tmp_path, learnt, text, **options):
     told = []
     rows = stream_rows(iter(text.splitlines(True)), "pipe", schema, given, None, report=told.append)
     assert [row[1].tolist() for row in rows] == found.values.tolist()
-    assert told == doubts(found.notes)
+    assert told == [note for note in found.notes if isinstance(note, Doubt | Converted)]
     return found.values[:, 0].tolist(), told
 
 
@@ -196,7 +196,9 @@ def read_later(tmp_path, learnt, text, **options):
 def test_numbers_are_converted_if_both_files_name_a_unit(tmp_path, name, later, found):
     learnt = learnt_from(tmp_path, name, [3, 5, 4, 8.5, 2, 7])
     text = f"{later},pump\n6,on\n"
-    assert read_later(tmp_path, learnt, text) == ([pytest.approx(found)], [])
+    values, notes = read_later(tmp_path, learnt, text)
+    assert values == [pytest.approx(found)]
+    assert [type(note) for note in notes] == [Converted] * (found != 6)
 
 
 @pytest.mark.parametrize(("name", "later"), [("power", "power (kW)"), ("power [W]", "power")])

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import gossipfl
-from gossipfl.answers.translating import without_positions
+from gossipfl.answers.translating import without_local_columns
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.schema import Schema
@@ -66,7 +66,7 @@ def test_a_cluster_gets_it_from_no_file_and_no_model(tmp_path, rng, name, place,
     gossipfl.train(path, target="dust", epochs=1).save(tmp_path / "robot.model")
     model = read_model_file(tmp_path / "robot.model")
     assert model.manifest.schema.row_columns == ("humidity", name)
-    assert without_positions(model).manifest.schema.row_columns == ("humidity",)
+    assert without_local_columns(model).manifest.schema.row_columns == ("humidity",)
 
 
 @everywhere
