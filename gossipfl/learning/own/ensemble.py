@@ -179,15 +179,11 @@ class Ensemble:
 
 @attrs.frozen(kw_only=True)
 class Evidence:
-    """What held-out and new rows have shown.  has_rows: whether new ones have arrived.
-
-    teaches_twin: False if held-out rows refute the cluster's values in unmet conditions.
-    """
+    """What held-out and new rows have shown.  has_rows: whether new ones have arrived."""
 
     weights: Weights = attrs.Factory(Weights)
     has_rows: bool = False
     change: Change | None = None
-    teaches_twin: bool = True
 
 
 def fit_ensemble(
@@ -225,8 +221,9 @@ def fit_ensemble(
     if shared.any():
         models[Kind.SHARED] = OwnModel(spec, shared.copy(), term=common)
     if twin is not None and common is not None:
-        is_trusted = own.trusts_shared and evidence.teaches_twin
-        kept = keep_unmet(twin, common, history, recipe, elsewhere, is_trusted=is_trusted)
+        # The own model has the cluster's values at the device's level already.
+        teacher = own.term if has_values and own.term is not None else common
+        kept = keep_unmet(twin, teacher, history, recipe, elsewhere, is_trusted=own.trusts_shared)
         uses_shared = is_taught(twin, kept, history, elsewhere)
         models[Kind.TWIN] = OwnModel(
             spec, kept.parameters(spec), uses_shared=uses_shared, term=kept

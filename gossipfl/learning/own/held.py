@@ -26,45 +26,27 @@ from gossipfl.learning.trainer.model_rows import ModelRows
 # A held-out row counts as this many new ones. No more of them come, and with 1 a short stretch of
 # large errors is over before the weights have moved.
 WORTH: Final = 2.0
-# The twin goes without the cluster's teaching if that has lost this share of the weight.
-REFUTED: Final = 2 / 3
 
 
 @attrs.frozen(eq=False)
 class Judgement:
-    """outputs: f32[n, outputs] of the mix.  weights: after the last row.
-
-    teaches_twin: see `Evidence`.
-    """
+    """outputs: f32[n, outputs] of the mix.  weights: after the last row."""
 
     outputs: Float32Array
     weights: Weights
-    teaches_twin: bool = True
 
 
-def answer_in_turn(
-    ensemble: Ensemble, alone: Float32Array, held: ModelRows, order: IndexArray
-) -> Judgement:
+def answer_in_turn(ensemble: Ensemble, held: ModelRows, order: IndexArray) -> Judgement:
     """ensemble: has not learnt these rows.
 
-    alone: f32[n, outputs] of its twin, before `keep_unmet`.
     order: i64[n], the places of the rows in the order of time.
     """
     counted, turns = _find_turns(held, order)
     rows = held.take(counted)
     outputs = ensemble.outputs(held)
-    teaches_twin = True
-    # Held-out values can lie in a range that only the cluster has taught. If that was wrong, all
-    # candidates are worse than alone. So the twin first competes with its taught form.
-    if held.spec.loss in VALUE_LOSSES and Kind.TWIN in ensemble.models:
-        forms = np.stack([alone if kind == Kind.TWIN else outputs[Kind.TWIN] for kind in Kind])
-        shares, weights = _weigh(forms[:, counted], rows)
-        is_refuted = shares[turns, Kind.TWIN] > REFUTED
-        outputs[Kind.TWIN, is_refuted] = alone[is_refuted]
-        teaches_twin = bool(weights.of_kinds[Kind.TWIN] <= REFUTED)
     shares, weights = _weigh(outputs[:, counted], rows)
     factors = ensemble.effective(shares)[turns].astype(np.float32)
-    return Judgement(np.einsum("nk,kno->no", factors, outputs), weights, teaches_twin)
+    return Judgement(np.einsum("nk,kno->no", factors, outputs), weights)
 
 
 def _weigh(outputs: Float32Array, rows: ModelRows) -> tuple[Float64Array, Weights]:

@@ -167,7 +167,6 @@ class OwnTraining:
         self._compared_at = 0.0  # the latest round of `_lacks_news`
         self._twin_steps = 0
         self._held_twin: Twin | None = None  # fitted without the held-out rows
-        self._teaches_twin = True
         # Of the fits for the present rows, by the kind of model and the number of its rows.
         self._former: dict[tuple[str, int], LoneNetworks] = {}
         self._release: int | None = None
@@ -378,7 +377,6 @@ class OwnTraining:
             self._judge(history, held, shared, limit)
         else:
             self.held_outputs = self.evaluation = None
-            self._teaches_twin = True  # the cluster goes on learning, and no row could confirm that
         self.model = self._mix(history, shared, limit, now)
         self.calibrate(None)
         if is_twin and self.ensemble is not None and self.model is not None:
@@ -409,15 +407,14 @@ class OwnTraining:
             outputs = ensemble.models[Kind.OWN].outputs(held)
             judgement = Judgement(outputs, Weights.first(held.spec))
         else:
-            judgement = answer_in_turn(ensemble, alone, held, history.held_order)
+            judgement = answer_in_turn(ensemble, held, history.held_order)
         self.weights.replace_held(judgement.weights.of_experts)
-        self._teaches_twin = judgement.teaches_twin
         self.held_outputs = judgement.outputs, alone
         self.evaluation = held.judge_outputs(judgement.outputs)
         self.is_held_lone = self._is_lone(ensemble.mix(judgement.weights))
 
     def _mix(self, history: History, shared: Vector, limit: float, now: Moment) -> OwnModel | None:
-        evidence = attrs.evolve(_evidence(self.weights, now), teaches_twin=self._teaches_twin)
+        evidence = _evidence(self.weights, now)
         self.ensemble = self._fit_ensemble(history, shared, limit, evidence, self.twin)
         self._fitted_weights = self.weights.of_kinds
         if self.ensemble is None:

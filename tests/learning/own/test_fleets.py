@@ -72,6 +72,31 @@ def test_all_pumps_find_a_fault_of_ordinary_readings_that_only_one_has_had(tmp_p
             assert np.mean(model.predict(readings) == labels) > least
 
 
+@pytest.mark.parametrize("seed", SEEDS)
+def test_a_saw_answers_for_a_material_that_only_another_has_cut(tmp_path, seed):
+    rng = np.random.default_rng(seed)
+    hardness = {"steel": 2, "brass": 0, "nylon": -2}
+
+    def cuts(*materials):
+        for material in materials * 70:
+            depth, speed = rng.uniform([0, 16], [10, 24]).round(2)
+            cut = "heavy" if depth + hardness[material] > 5 else "light"
+            yield {"depth": depth, "speed": speed, "material": material}, cut
+
+    lines = ["depth,speed,material,cut,saw"]
+    for saw, material in enumerate(["steel", "nylon"]):
+        for readings, cut in cuts(material, "brass"):
+            lines.append(",".join(map(str, [*readings.values(), cut, f"saw{saw}"])))
+    (tmp_path / "saws.csv").write_text("\n".join(lines) + "\n")
+    division = {"partition": "by-group", "group": "saw", "own_validation": 0.1, "held_back": 0}
+    fleet = gossipfl.simulate(tmp_path / "saws.csv", 2, target="cut", rounds=300, **division)
+    for model in fleet.models:
+        for material in hardness:
+            asked, truth = zip(*cuts(*[material] * 5), strict=True)
+            answers = [answer["class"] for answer in model.ask(list(asked))]
+            assert np.mean(np.equal(answers, truth)) > 0.88
+
+
 def test_train_is_about_as_good_as_a_line_with_few_rows(tmp_path):
     rng = np.random.default_rng(0)
     readings, power = compressor(rng)

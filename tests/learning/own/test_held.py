@@ -5,8 +5,6 @@ import numpy as np
 import pytest
 
 from gossipfl.data.transforms.pieces import Pieces
-from gossipfl.learning.own import ensemble
-from gossipfl.learning.own.own_model import Term
 from gossipfl.learning.own.training import Moment, OwnTraining, Terms
 from gossipfl.learning.own.weights import EXPERTS, PRIOR, Kind, Weights
 from tests.learning.own.devices import (
@@ -123,17 +121,18 @@ def test_stored_weights_without_a_part_of_held_out_rows_are_read():
     assert weights.of_held is PRIOR
 
 
-def test_a_twin_goes_without_a_teaching_that_held_out_rows_refute(monkeypatch, misleading):
-    def teach(twin, *_, is_trusted):
-        return Term.sum([twin]).plus(np.array([0.5])) if is_trusted else twin
+@pytest.mark.parametrize("seed", range(3))
+def test_held_out_rows_take_nothing_that_the_cluster_knows_beyond_them(seed):
+    def cold(x):
+        return straight(x) + 2 * np.maximum(x[:, 2] - 2.5, 0)
 
-    monkeypatch.setattr(ensemble, "keep_unmet", teach)
-    held = winter(400, 3)
-    own = fitted(held, misleading)
-    test = winter(500, 4)
-    assert judged(own.model, test).error < 0.13
-    own.finish(misleading, Moment(rounds=700, judges_held=False))
-    assert judged(own.ensemble.models[Kind.TWIN], test).error > 0.4
+    others = winter(1500, 1, cold)
+    shared = learnt(joined(values(3000, 0, lambda x: straight(x) + 0.3 * x[:, 3] ** 2), others))
+    rows = summer(600, 10 + seed), summer(2000, 20 + seed)
+    own = OwnTraining(lambda: rows, Terms(recipe=TABLE), lambda: others)
+    own.finish(shared, LATE)
+    test = winter(500, 4, cold)
+    assert judged(own.model, test).error < judged(own.twin, test).error / 2
 
 
 def test_a_lone_device_answers_with_its_own_model(misleading):

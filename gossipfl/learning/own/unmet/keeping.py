@@ -272,7 +272,10 @@ def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows)
         return own
     classes = drawn.targets[:, 0].astype(np.int64)
     beliefs = probabilities(shared.outputs(drawn.features).astype(np.float32))
-    is_known = beliefs[np.arange(len(classes)), classes] > SURE
+    # An input that never varies on the device, such as the text of another one, costs its rows
+    # nothing. And where it differs, the device has no frequencies that could decide.
+    is_new = (drawn.features != sample.features[0]) & (np.ptp(sample.features, axis=0) == 0)
+    is_known = beliefs[np.arange(len(classes)), classes] > np.where(is_new.any(1), 0.5, SURE)
     at_drawn = own.outputs(drawn.features)
     is_lost = is_known & (at_drawn.argmax(1) != classes)
     if (np.bincount(classes, is_lost) <= LOST_SHARE * np.bincount(classes)).all():
@@ -285,10 +288,13 @@ def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows)
     wanted[len(sample) :] = LEAD
     weights = np.full(len(outputs), 1 / len(drawn))
     weights[: len(sample)] = OWN_WEIGHT / len(sample)
-    parts = sample.features, drawn.features[is_known]
-    units = np.concatenate([*map(shared.hidden, parts)], dtype=np.float64)
+    features = np.concatenate([sample.features, drawn.features[is_known]])
+    unmet = np.flatnonzero(is_new.any(0))
+    units = np.hstack([shared.hidden(features), features[:, unmet]], dtype=np.float64)
     heads, offsets = _fit_head(units, outputs, answers, wanted, weights)
-    return Term.sum([own, attrs.evolve(shared, heads=heads, offsets=offsets)])
+    slopes = np.zeros_like(shared.slopes)
+    heads, slopes[:, unmet] = np.hsplit(heads, [len(shared.biases)])
+    return Term.sum([own, attrs.evolve(shared, heads=heads, slopes=slopes, offsets=offsets)])
 
 
 def _fit_head(
@@ -300,7 +306,8 @@ def _fit_head(
 ) -> tuple[Float64Array, Float64Array]:
     """Heads f64[classes, units] and offsets f64[classes] that give each answer its wanted lead.
 
-    Each pass raises the leads that fall short, and fits the result by least squares.
+    Each pass raises the leads that fall short, and fits the result by least squares. Few rows fall
+    short, so the steps are small, and need Nesterov's momentum.
     """
     middle = units.mean(0)
     spread = math.sqrt(units.var(0).mean()) or 1.0
@@ -308,9 +315,10 @@ def _fit_head(
     weighted = values.T * weights
     projection = solve_ridge(weighted @ values, weighted, PENALTY)
     rows = np.arange(len(units))
-    coefficients = np.zeros((len(weighted), outputs.shape[1]))
-    for _ in range(PASSES):
-        added = values @ coefficients
+    former = coefficients = np.zeros((len(weighted), outputs.shape[1]))
+    for step in range(PASSES):
+        added = values @ (coefficients + step / (step + 3) * (coefficients - former))
+        former = coefficients
         leads, rivals = _find_leads(outputs + added, answers)
         deficits = np.maximum(wanted - leads, 0)
         added[rows, answers] += deficits / 2
