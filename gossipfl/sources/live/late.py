@@ -28,6 +28,10 @@ def _zone_offset_s(delay_s: float) -> float:
     return offset_s if offset_s <= ZONE_OFFSET_MAX_S and abs(delay_s - offset_s) <= DELAY_S else 0.0
 
 
+def _stamp_s(track: Track) -> float:
+    return round((track.at_s or 0.0) - track.delay_s, 3)
+
+
 class LateValues:
     """Collects them for the jobs of one machine.
 
@@ -43,6 +47,7 @@ class LateValues:
         self._waiting: dict[str, deque[LateValue]] = {}
         self._reported: set[tuple[str, bool]] = set()
         self._offsets: dict[str, tuple[float, float]] = {}  # of each sensor, and since when
+        self._late_s: float | None = None  # the stamp of the latest late target
         listener.subscribers.append(self._examine)
 
     def follow(self, task: str, targets: Callable[[], Sequence[str]]) -> None:
@@ -63,6 +68,7 @@ class LateValues:
         if not track.delay_s:
             track.lag_s = 0.0
             return
+        track.is_late = _stamp_s(track) == self._late_s
         claims = [
             (self._waiting[task], name)
             for task, targets in self._targets.items()
@@ -81,10 +87,14 @@ class LateValues:
         self._report_once(track)
         if not track.is_late:
             return
+        # The rest of its message, such as a laboratory's status, is no present reading either.
+        self._late_s = _stamp_s(track)
+        for other in self._listener.table:
+            other.is_late |= _stamp_s(other) == self._late_s and other.delay_s > prompt_s
         value = None if track.is_invalid else track.value
         value = value if value is None or isinstance(value, str) else float(value)
         for queue, name in claims:
-            queue.append((name, round(track.at_s - track.delay_s, 3), value))
+            queue.append((name, self._late_s, value))
 
     def _follow_zone(self, track: Track, now_s: float) -> None:
         """Updates `track.lag_s`. One result, or one batch, can be whole hours late by chance."""

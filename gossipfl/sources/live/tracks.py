@@ -122,7 +122,7 @@ class Track:
     delay_s: seconds by which the latest reading is older than its arrival, by its own stamp.
     is_sample, is_invalid: see `Sensor`.
     lag_s: the whole hours by which its sender is always late, as in a wrong time zone.
-    is_late: whether the latest reading is a target for earlier rows, and so in no present one.
+    is_late: whether the latest reading is for earlier rows, as a target or in its message.
     code: the error code that the sensor sends now.
     own_codes: its only error codes, if `--missing` names it. NaN stands for none.
     why_missing: what the driver has said about the latest reading, if that is None.

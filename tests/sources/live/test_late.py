@@ -53,6 +53,15 @@ async def test_it_goes_to_its_job_and_to_no_present_row_also_after_a_restart(
     assert not any(cells(rig.card, "lab.moisture"))
 
 
+async def test_the_other_keys_of_its_message_are_in_no_present_row(rig, autojump_clock):
+    async with rig.run():
+        await record(rig, 5)
+        publish(rig, "lab", status=2, time=SAMPLE_S, moisture=33.3, technician=7)
+        await record(rig, 2)
+    assert not any(cells(rig.card, "lab.status") + cells(rig.card, "lab.technician"))
+    assert all(cells(rig.card, "flow"))
+
+
 async def test_before_the_first_model_it_goes_into_its_row_or_is_reported(rig, autojump_clock):
     async with rig.run():
         await record(rig, 5)
