@@ -290,6 +290,16 @@ def test_a_size_without_effect_gets_a_warning_whose_command_applies_it(ok, run):
     assert released() == ("abcdef", "abcdef")
 
 
+def test_regrouping_applies_the_size_at_once_also_with_a_new_device(ok, run):
+    ok(*SMALL)
+    admit("abcdef")
+    ok(*RELEASE)
+    admit("g")
+    status, _, warning = run(*RELEASE, "--size", "6", "--regroup")
+    assert (status, released()[0]) == (0, "abcdefg")
+    assert "--size" not in warning
+
+
 def test_it_names_the_devices_without_which_a_group_cannot_train(ok, run, monkeypatch):
     async def unlabelled(_):
         return ["a", "e"]

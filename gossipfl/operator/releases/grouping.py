@@ -110,7 +110,7 @@ def plan_groups(
     used = () if _are_unsent(operator) and not is_restored else former.groups
     groups = arrange(used, devices, named, size, regroup=regroup, without=out)
     is_unchosen = newest is not None and newest.salt in (_WITH_DEFINITION, _BY_NODE)
-    may_divide = (regroup or is_unchosen) and not named and keys_in(groups) == keys_in(used)
+    may_divide = not named and (regroup or (is_unchosen and keys_in(groups) == keys_in(used)))
     if size is not None and may_divide and not has_sizes(groups, size):
         groups = arrange((), devices, (), size, regroup=regroup)
     earlier = _read_history(operator) | keys_in(used)
