@@ -35,7 +35,7 @@ from gossipfl.data.preprocessing.inputs import Inputs, notes_on_absent
 from gossipfl.data.readers.device_formats import beside_node
 from gossipfl.data.schema_inference.hints import dropped_columns
 from gossipfl.errors import ConfigError
-from gossipfl.exports.export import Form, export_model, note_untrained
+from gossipfl.exports.export import Form, export_model, refuse_untrained
 from gossipfl.exports.model_files import FOREIGN, write_model_file
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.report import probabilities
@@ -313,11 +313,12 @@ class Model:
             return trained
         if own:
             return trained.unprotected()
+        refuse_untrained(trained)
         note = (
             "the file has the shared model, which differential privacy covers: pass own=True for "
             "this one, or ask the node for its model with shared=True"
         )
-        warn_caller([*note_untrained(trained), note])
+        warn_caller([note])
         return trained
 
     def __repr__(self) -> str:

@@ -59,7 +59,10 @@ PROTECTED: Final = (
     "it is the shared model, which differential privacy covers; --own writes the one with which "
     "this device answers"
 )
-UNTRAINED: Final = "the shared model has learnt nothing yet, so the file's answers mean nothing"
+UNTRAINED: Final = (
+    "the shared model has learnt nothing yet: wait for the first private batch. --own, or "
+    "own=True, writes this device's own model, which differential privacy does not cover"
+)
 UNPROTECTED: Final = "it is this device's own model: differential privacy does not cover it"
 LOCAL: Final = ".local"
 
@@ -90,7 +93,8 @@ def export_model(
         model = model.unprotected()
         origin = [UNPROTECTED]
     else:
-        origin = [*note_untrained(model), PROTECTED]
+        refuse_untrained(model)
+        origin = [PROTECTED]
     model = model.folded()
     notes: list[str] = []
     if form != "model":  # which takes arrays of either width
@@ -109,9 +113,10 @@ def _with_readable_texts(model: UsableModel) -> UsableModel:
     return evolve(cast("TrainedModel", model), manifest=manifest)
 
 
-def note_untrained(own: TrainedModel) -> list[str]:
+def refuse_untrained(own: TrainedModel) -> None:
     """A private device answers long before the shared model, which its files get, has learnt."""
-    return [UNTRAINED] if own.folded().is_initial else []
+    if own.folded().is_initial:
+        raise StateError(UNTRAINED)
 
 
 def _choose_form(path: Path, form: Form | None) -> Form:

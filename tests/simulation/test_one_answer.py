@@ -111,6 +111,7 @@ async def test_a_file_without_a_local_column_gets_a_note(autojump_clock, cluster
 async def test_with_privacy_only_the_own_file_agrees_with_calls(autojump_clock, cluster, tmp_path):
     device = join(cluster, VALUES, privacy="epsilon=3,alone")
     async with cluster.open():
+        await until(lambda: not model_of(device, shared=True).is_initial, within_s=3600)
         await trio.sleep(30)
         same = pytest.approx(await asked(device, VALUES), rel=1e-3)
         running = model_of(device)
@@ -122,16 +123,17 @@ async def test_with_privacy_only_the_own_file_agrees_with_calls(autojump_clock, 
     assert gossipfl.load(tmp_path / "own.model").predict(readings(VALUES)) == same
 
 
-async def test_a_file_says_if_the_private_model_is_untrained(autojump_clock, cluster, tmp_path):
+async def test_an_untrained_private_model_gets_no_file(autojump_clock, cluster, tmp_path):
     device = join(cluster, VALUES, privacy="epsilon=3")
     async with cluster.open():
         await trio.sleep(20)
         running = model_of(device)
-    assert "has learnt nothing yet" in export_model(running, tmp_path / "covered.model")[-2]
-    assert "learnt nothing" not in str(export_model(running, tmp_path / "own.model", own=True))
-    with pytest.warns(UserWarning, match="the shared model") as warned:
-        gossipfl.Model(running).save(tmp_path / "saved.model")
-    assert "has learnt nothing yet" in str(warned[0].message)
+    with pytest.raises(StateError, match="has learnt nothing yet"):
+        export_model(running, tmp_path / "covered.h")
+    with pytest.raises(StateError, match="has learnt nothing yet"):
+        gossipfl.Model(running).save(tmp_path / "covered.model")
+    assert not [*tmp_path.glob("covered.*")]
+    assert "does not cover" in export_model(running, tmp_path / "own.model", own=True)[-1]
 
 
 @pytest.mark.parametrize("protection", PROTECTIONS)

@@ -197,9 +197,7 @@ async def test_exports_of_a_private_cluster_stay_covered_unless_asked(
     assert own.judge(odd).score > 0.8 > 0.3 > shared.judge(odd).score
     assert own.encode() == shared.encode()
     path = tmp_path / "exported.model"
-    _, *lines, origin = export_model(own, path)
-    assert "privacy covers" in origin
-    assert not any("learnt nothing" in line for line in lines)
+    assert "privacy covers" in export_model(own, path)[-1]
     assert path.read_bytes() == shared.encode()
     with pytest.warns(UserWarning, match="the file has the shared model"):
         Model(own).save(path)
