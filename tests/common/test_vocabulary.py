@@ -10,6 +10,7 @@ from gossipfl.common.vocabulary import (
     causes,
     conditions,
     diagnostics,
+    fault_logs,
     ids,
     long_tables,
     names,
@@ -111,6 +112,8 @@ TABLE: list[tuple[str, Callable[[str], object], object]] = [
     ("remark", senders.names_machine, False),
     ("Lot", senders.names_no_machine, True),
     ("dryer", senders.names_no_machine, False),
+    ("# file_name", senders.names_file, True),
+    ("faultcode", lambda key: fault_logs.places_of("word", ["start", key]), [1]),
     # secrets and people
     ("wifi.Password", secrets.names_secret, True),
     ("ap.pswd", secrets.names_secret, True),
@@ -163,6 +166,8 @@ TABLE: list[tuple[str, Callable[[str], object], object]] = [
     ("Activity (mg)", states.names_label, False),
     ("fault", states.names_condition, True),
     ("target", states.names_condition, False),
+    ("class_id", states.names_classes, True),
+    ("OL", validity.means_failed, True),
     ("off", conditions.calm_rank, 0),
     ("clogged", conditions.calm_rank, None),
     # yes, no and validity

@@ -10,6 +10,8 @@ CAMERA_USERS: Final = frozenset(("user", "usr", "username", "loginuse"))
 CAMERA_SECRETS: Final = ("pwd", "pass", "passwd", "password", "loginpas", "token")
 # The Wi-Fi driver of ESP-IDF stores passwords as `sta.pswd`, and keys as `sta.pmk`.
 _PARTS: Final = "pwd|pswd|psk|pmk|token|secret|credential|private"
+# How the name of a setting ends. `scan` reports each one, so it takes only sure words.
+IN_FILES: Final = rb"passw(?:or)?d|passphrase|psk|secret|token|api_?key"
 
 _ends_with_secret: Final = ends_with(
     r"(?:pass ?(?:word|wd|key|phrase|code)|pwd|pswd|psk|(?:access|auth)?token|secret"

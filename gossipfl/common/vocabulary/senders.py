@@ -12,6 +12,8 @@ DEVICES: Final = "device|dev|sensor|node|machine|station|meter|asset|client|unit
 PEOPLE: Final = "user|subject|person|patient|participant"
 NUMBERS: Final = "no|nr|number"
 _SOURCES: Final = "device|sensor|node|machine|station|meter|location|room"
+# A board prints one with a number above the lines of that sensor.
+HEADINGS: Final = "sensor|probe|node|device|channel|zone|phase|room|station"
 # In a line of text: key -> the largest whole number that is an id. `sensor=512` is a measurement.
 IN_LINES: Final = {
     **dict.fromkeys(("model", "location", "room"), -1.0),
@@ -65,6 +67,20 @@ names_source: Final = is_bare(
 names_recording: Final = is_bare(
     r"(?:recording|record|file|clip|take|trial|run|session|experiment|exp|series|segment|sequence"
     rf"|group|{PEOPLE}|wearer|machine|device|bearing|motor|pump|unit) ?(?:id|name|{NUMBERS})?|id"
+)
+# In a table that lists recordings: the column of their files, and those of their groups.
+names_file: Final = is_bare(
+    r"(?:file|image|audio|clip|recording)? ?(?:f?name|path|id|file|image|recording)"
+)
+GROUP_COLUMNS: Final = (
+    "group",
+    "person",
+    "speaker",
+    "subject",
+    "user",
+    "machine",
+    "device",
+    "fold",
 )
 # Columns of a laboratory's export: of the machine that a sample is from, and of other things.
 names_machine: Final = has_word(

@@ -21,3 +21,15 @@ names_verdict: Final = has_part(rf"(?:{STATES}|{_CLASSES}|rating|condition|healt
 names_label: Final = is_bare(rf"{_CLASSES}|target|activity|gesture")
 # These classes tell normal rows from others.
 names_condition: Final = is_bare(rf"{_CLASSES}|condition|fault")
+# In a table that lists recordings: the columns of their classes, the preferred ones first.
+LABEL_COLUMNS: Final = (
+    "label",
+    "class",
+    "category",
+    "fault",
+    "condition",
+    "target",
+    "y",
+    "event_label",
+)
+names_classes: Final = is_bare(rf"(?:{_CLASSES}|category|target)s?(?: ?(?:name|id))?")

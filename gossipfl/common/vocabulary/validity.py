@@ -16,6 +16,8 @@ _UNREAD: Final = (
     r"|(?:read|sensor).{0,20}(?:fail|err|fault)|fail.{0,20}read"
 )
 _FAILURE: Final = r"(?i)(?<!no[ _])(?:\berr|error|fail|fault\b|time[d ]*out|exception)"
+# Instruments write "OL" for an overload.
+_FAILED: Final = r"(?i)ol|overflow|none|err|error|fail|failed|fault|timeout|invalid|disconnected"
 _TEXT_MAX: Final = 100
 
 _names_valid: Final = is_only("(?:is )?valid|g(?:ü|ue?)ltig")
@@ -37,6 +39,11 @@ def marks_invalid(heading: str, cell: str) -> bool:
         return flag_of(cell) is _names_invalid(heading)
     is_status = _names_status(heading) and not _names_product(heading)
     return is_status and _begins_invalid(cell[:_TEXT_MAX])
+
+
+def means_failed(cell: str) -> bool:
+    """Whether a word stands in place of a reading."""
+    return re.fullmatch(_FAILED, cell) is not None
 
 
 def means_unread(error: str) -> bool:

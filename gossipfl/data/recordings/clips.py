@@ -11,6 +11,8 @@ from unicodedata import normalize
 import attrs
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.senders import GROUP_COLUMNS
+from gossipfl.common.vocabulary.states import LABEL_COLUMNS
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key
@@ -26,19 +28,6 @@ from gossipfl.errors import DataError
 # The target of a schema whose classes are from folders.
 LABEL: Final = "label"
 GROUP: Final = "group"
-# Columns that count without an option, the preferred ones first.
-LABELS: Final = (
-    LABEL,
-    "class",
-    "category",
-    "fault",
-    "condition",
-    "target",
-    "y",
-    "event_label",
-    ONE_HOT,
-)
-GROUPS: Final = (GROUP, "person", "speaker", "subject", "user", "machine", "device", "fold")
 
 
 @attrs.frozen
@@ -179,10 +168,10 @@ def _folders(fields: Sequence[Fields]) -> list[str]:
 def _usual_target(
     path: Path, fields: Sequence[Fields], columns: Sequence[str], names: Sequence[str]
 ) -> tuple[str, ...]:
-    for column in filter(None, (find_name(name, columns) for name in LABELS)):
+    for column in filter(None, (find_name(name, columns) for name in (*LABEL_COLUMNS, ONE_HOT))):
         if all(each.get(ONE_HOT) != column for each in fields):  # a class can be called "fault"
             return (column,)
-    others = [name for name in columns if not find_name(name, GROUPS)]
+    others = [name for name in columns if not find_name(name, GROUP_COLUMNS)]
     is_named = len(others) == 1 and (path / "labels.csv").is_file()
     if not is_named and (levels := _folders(fields)):
         # Classes come again below each person. Sessions below a class have names of their own.
@@ -204,7 +193,7 @@ def _usual_target(
 def _usual_group(
     fields: Sequence[Fields], columns: Sequence[str], target: tuple[str, ...]
 ) -> tuple[str, ...]:
-    for name in GROUPS:
+    for name in GROUP_COLUMNS:
         column = find_name(name, columns) or find_name(f"{name} id", columns)
         if column and column not in target:
             return (column,)

@@ -3,7 +3,6 @@
 Their cells stay text, because file names can look like numbers or times.
 """
 
-import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
@@ -11,6 +10,8 @@ from pathlib import Path, PurePosixPath
 from typing import Final
 from unicodedata import normalize
 
+from gossipfl.common.vocabulary.senders import names_file
+from gossipfl.common.vocabulary.states import names_classes
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.readers.faults import file_errors
@@ -25,11 +26,6 @@ BYTES_MAX: Final = 2**26
 ONE_HOT: Final = "one-hot"
 # The place of a recording in a row that names none, or several.
 UNNAMED: Final = -1
-# The usual names of the columns for recordings and for their labels.
-_USUAL_COLUMNS: Final = (
-    re.compile(r"(?i)(file|image|audio|clip|recording)?[ _]?(f?name|path|id|file|image|recording)"),
-    re.compile(r"(?i)(label|class|category|target)s?([ _]?(name|id))?"),
-)
 
 # The cells of a table, line by line.
 Cells = Sequence[Sequence[str]]
@@ -183,8 +179,7 @@ def _cells(path: Path, given: FileFormat) -> list[list[str]]:
 
 def _count_columns(header: Sequence[str]) -> int:
     """Count which of the two usual columns a line names."""
-    names = [cell.strip("# ") for cell in header]
-    return sum(any(map(column.fullmatch, names)) for column in _USUAL_COLUMNS)
+    return any(map(names_file, header)) + any(map(names_classes, header))
 
 
 def _matched(cells: Cells, places: Mapping[str, Sequence[int]], count: int) -> Iterator[Match]:

@@ -78,7 +78,7 @@ def why_no_reading(name: str, value: object, now_s: float = 0.0) -> str:
     if not isinstance(value, float):
         return _why_no_reading(name, "other")
     if not value >= UNIX_S_MIN:
-        return _why_no_reading(name, "fraction" if value % 1 else "number")
+        return _why_no_reading(name, "fraction" if value % 1 > 0 else "number")
     last = name.rpartition(".")[2]
     is_time = last.isdecimal() and _is_time_cell(last, value, now_s)
     return _why_no_reading(name, "date" if is_time else "large")

@@ -11,6 +11,7 @@ from gossipfl.common.files import read_bytes
 from gossipfl.common.local_time import local_time
 from gossipfl.common.vocabulary.answers import flag_of
 from gossipfl.common.vocabulary.conditions import denies_fault
+from gossipfl.common.vocabulary.fault_logs import HEADINGS, places_of
 from gossipfl.common.vocabulary.names import key_of
 from gossipfl.common.vocabulary.states import names_verdict
 from gossipfl.data.cells.moments import read_parts
@@ -22,17 +23,6 @@ from gossipfl.tasks.teaching.labels import NORMAL, Label
 from gossipfl.tasks.teaching.words import WORD_MAX, clean_word
 
 FILE_MAX: Final = 4 * 1024 * 1024
-# For each column: the main words of its headings, the best first, and words that can go with them.
-_OF_TIMES: Final = "date|time|timestamp|at|utc|local|fault|failure|event|label|anomaly|of|[()/]"
-COLUMNS: Final = {
-    "machine": ("machine asset equipment room device", "name|id|no|nr|number|code|tag"),
-    "word": (
-        "word label fault failure tag tags class cause problem event anomaly fail failed faulty",
-        "code|type|mode|name|class|category|description|root|machine|is|has|flag|[?]",
-    ),
-    "start": ("start since from begin started datetime timestamp date time", _OF_TIMES),
-    "end": ("end until to stop ended", _OF_TIMES),
-}
 _EMPTY: Final = frozenset(("", "-", "n/a", "na", "nan", "null"))
 _JSON: Final = re.compile(r'\s*[\[{]\s*[\[\]{}"]')
 _SLASHED: Final = re.compile(r"\b(\d\d?)[/-](\d\d?)[/-]\d\d")
@@ -61,7 +51,7 @@ def write_log(file: TextIO, labels: Iterable[Label]) -> None:
         return local_time(time_s).isoformat()
 
     rows = [(x.machine, x.word, text(x.since_s), text(x.until_s)) for x in labels if x.until_s]
-    write_rows(file, [tuple(COLUMNS), *rows])
+    write_rows(file, [tuple(HEADINGS), *rows])
 
 
 def has_fault_columns(path: Path) -> bool:
@@ -70,7 +60,7 @@ def has_fault_columns(path: Path) -> bool:
         (_, headings), *_ = _rows(path) or [(0, [])]
     except DataError, StateError:  # a workbook, or too large
         return False
-    return bool(_places("word", [key_of(each) for each in headings]))
+    return bool(places_of("word", [key_of(each) for each in headings]))
 
 
 def read_log(
@@ -85,12 +75,12 @@ def read_log(
     (_, headings), *rows = _rows(path) or [(0, [])]
     keys = [key_of(each) for each in headings]
     table = [row + [""] * (len(keys) - len(row)) for _, row in rows]
-    places = {name: _places(name, keys) for name in COLUMNS}
+    places = {name: places_of(name, keys) for name in HEADINGS}
     needed = ("word", "start") if flagged is None else ("start",)
     for name in (name for name in needed if not places[name]):
         raise DataError(
             f"{path} has no column '{name}': in its header, give one column a heading such as "
-            + ", ".join(COLUMNS[name][0].split()[:4])
+            + ", ".join(HEADINGS[name][0].split()[:4])
         )
     words = _words(path, headings, table, places["word"], flagged)
     taken = {*places["word"], *places["start"], *places["end"]}
@@ -118,17 +108,6 @@ def read_log(
         except ConfigError as error:
             raise DataError(f"{path}, line {line}: {error}. Nothing was imported") from None
     return found
-
-
-def _places(name: str, keys: list[str]) -> list[int]:
-    """The columns whose headings fit, the best first."""
-    mains, others = COLUMNS[name]
-    return [
-        at
-        for main in mains.split()
-        for at in sorted(range(len(keys)), key=lambda at: keys[at] != main)
-        if len(keys[at]) <= WORD_MAX and re.fullmatch(f"({others})*{main}({others})*", keys[at])
-    ]
 
 
 def _naming(
@@ -221,14 +200,14 @@ def _rows(path: Path) -> list[tuple[int, list[str]]]:
     """The number and the cells of the header and of each line below it."""
     content = read_bytes(path, FILE_MAX)
     if _JSON.match(content.decode("utf-8-sig", "ignore").replace("\0", "")):
-        raise DataError(f"{path} is JSON: save it as CSV with the columns {', '.join(COLUMNS)}")
+        raise DataError(f"{path} is JSON: save it as CSV with the columns {', '.join(HEADINGS)}")
     rows = read_rows(content, _count_columns)
     return [(row.line, list(map(without_marks, row.cells))) for row in rows]
 
 
 def _count_columns(headings: Sequence[str]) -> int:
     keys = list(map(key_of, headings))
-    return sum(bool(_places(name, keys)) for name in COLUMNS)
+    return sum(bool(places_of(name, keys)) for name in HEADINGS)
 
 
 def _day_first(times: Iterable[str]) -> bool | None:

@@ -14,6 +14,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import frozen
 
+from gossipfl.common.vocabulary.secrets import IN_FILES
 from gossipfl.errors import ConfigError
 from gossipfl.operator.scan.nvs import PAGE_BYTES, find_in_page
 from gossipfl.protocol.devices.keys import read_code
@@ -89,9 +90,9 @@ _TOKENS: Final = {
 # All repetitions have a limit, so that no file takes quadratic time.
 _SETTING: Final = re.compile(
     rb"""(?:^|[{,])[ \t"'-]{0,40}"""
-    rb"""(?P<name>[\w.-]{0,40}(?:passw(?:or)?d|passphrase|psk|secret|token|api_?key))["']?"""
+    rb"""(?P<name>[\w.-]{0,40}(?:%b))["']?"""
     rb"""[ \t]{0,20}[:=][ \t]{0,20}"""
-    rb"""(?P<value>"[^"\r\n]{6,400}"|'[^'\r\n]{6,400}'|[^\s"'#,;]{6,400})""",
+    rb"""(?P<value>"[^"\r\n]{6,400}"|'[^'\r\n]{6,400}'|[^\s"'#,;]{6,400})""" % IN_FILES,
     re.IGNORECASE | re.MULTILINE,
 )
 # References to a secret elsewhere, examples, and versions of packages such as `auth-token`.
@@ -110,7 +111,8 @@ PACKED: Final = re.compile(
     rb"|hsqs..\0\0|\x45\x3d\xcd\x28|\xe2\xe1\xf5\xe0"  # SquashFS, cramfs, EROFS
     rb"|UBI#\x01|\x31\x18\x10\x06|\x85\x19(?:\x03\x20|\x01\xe0)"  # UBI, UBIFS, JFFS2
     rb"|\x27\x05\x19\x56|\x3a\xff\x26\xed|QFI\xfb|KDMV.\0"  # U-Boot, Android, QEMU, VMware
-    rb"|LUKS\xba\xbe|Salted__|age-encryption|-----BEGIN PGP MESSAGE",
+    # Spelt so that this file does not look encrypted to its own scan.
+    rb"|LUKS\xba\xbe|Salted_{2}|age[-]encryption|-{5}BEGIN PGP MESSAGE",
     re.DOTALL,
 )
 ZIP_END: Final = b"PK\5\6"

@@ -9,7 +9,7 @@ from typing import Final
 from attrs import define
 
 from gossipfl.common.vocabulary.names import name_words
-from gossipfl.common.vocabulary.senders import IN_LINES
+from gossipfl.common.vocabulary.senders import HEADINGS, IN_LINES
 from gossipfl.data.records.documents.leaves import joined
 from gossipfl.data.records.lines.values import Field
 from gossipfl.data.records.readings import Readings
@@ -21,7 +21,7 @@ WINDOW = 12
 TURNS_MAX = 6
 _HEADING: Final = re.compile(
     r"(?:Chip: )?([\w.-]+-(?:isa|acpi|pci|i2c|spi|virtual|hid|scsi|mdio)-[\da-f-]+)"  # lm-sensors
-    r"|((?i:sensor|probe|node|device|channel|zone|phase|room|station) ?#?\d\d?):?"
+    rf"|((?i:{HEADINGS}) ?#?\d\d?):?"
     r"|ROM =((?: [\dA-F]{1,2}){8})"  # 1-Wire
     r"|([A-Z][\w ()%°/]{0,30}[\w)]) ?[:=]"
 )

@@ -3,6 +3,7 @@
 import re
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.validity import means_failed
 from gossipfl.data.cells.units import conversion, find_unit
 from gossipfl.data.records.readings import Value
 from gossipfl.data.records.values import LeftOut, read_value
@@ -39,11 +40,6 @@ _SYMBOL: Final = (
     r"(?:\^?[23²³])?"
 )
 _UNIT: Final = re.compile(rf"{_SYMBOL}(?:[/·*]{_SYMBOL}){{0,2}}")
-# Instruments write "OL" for an overload.
-_FAILURES: Final = {
-    *("ol", "overflow", "none"),
-    *("err", "error", "fail", "failed", "fault", "timeout", "invalid", "disconnected"),
-}
 _DEGREES: Final = re.compile(
     r"(?i)(?:deg(?:rees?)?\.?|[°*']|(?=...)) ?(?=cel[cs]ius|centigrade|fah?renheit|[CF]$)(.)\w*"
 )
@@ -67,7 +63,7 @@ def parse_value(text: str, decimal: str = "") -> tuple[Value, str]:
             return None, unit
     elif amount:
         return _number(amount[1], decimal), unit
-    value = None if text.lower() in _FAILURES else read_value(text)[0]
+    value = None if means_failed(text) else read_value(text)[0]
     if value is None or _WORD.fullmatch(text):
         return (text if isinstance(value, LeftOut) else value), ""
     raise NotUnderstood("not understood")
