@@ -135,6 +135,7 @@ async def test_junk_labels_end_with_the_allowance_of_their_device(
     cluster, autojump_clock, tmp_path, monkeypatch
 ):
     monkeypatch.setattr(growth, "DEFINITIONS_MAX", 1)
+    monkeypatch.setitem(CENTRES, "rubbish", (-8, 8))  # or it would be another word for junk
     a = cluster.found_by("a", data=write(tmp_path / "a.csv", "idle", "cutting"), target="state")
     cluster.admit("b", data=write(tmp_path / "b.csv", "idle", "junk"))
     async with cluster.open():

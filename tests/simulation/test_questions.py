@@ -68,6 +68,7 @@ def trains(machine) -> bool:
             {"labels": ["7-10=half", r"<\=7=idle", r">\=10=full"]},
         ),
         ("state", {"labels": ("2", "0", "1")}, {"labels": ["0=half", "1=full", "2=idle"]}),
+        ("state", {"labels": ("idle", "half", "peak")}, {"labels": ["peak=full"]}),
         (
             "power",
             {"names": {"outside": "t"}, "factors": {"outside": 1000}},

@@ -18,7 +18,6 @@ from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import labels_of
-from gossipfl.data.quality.sizes import lanes_of
 from gossipfl.data.quality.spellings import (
     Pair,
     Thing,
@@ -27,7 +26,6 @@ from gossipfl.data.quality.spellings import (
     pair_columns,
     pair_of,
 )
-from gossipfl.data.recipe import CATEGORIES_MAX
 from gossipfl.data.schema_inference.outline import ColumnOutline, Outline, name_and_unit, outline_of
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
@@ -35,7 +33,7 @@ from gossipfl.fleet.questions import Question, ask_unit
 from gossipfl.jobs.context import Columns
 from gossipfl.node.additions.evidence import Evidence
 from gossipfl.node.additions.labels import Labels, ask_labels
-from gossipfl.node.additions.resemblance import are_apart, possible_shares
+from gossipfl.node.additions.resemblance import find_likenesses
 from gossipfl.node.additions.trial import Trial
 from gossipfl.tasks.registry import task_of
 
@@ -48,8 +46,8 @@ EXCHANGED_MAX: Final = 6
 # from which on a column may be the target.
 BETTER: Final = 0.05
 AGREES: Final = 0.1
-# Rows show something new if the mean of an input is this many deviations from the cluster's.
-NOVEL: Final = 2.0
+# The newest rows of each label that are compared with the classes.
+COMPARED_ROWS: Final = 200
 NO_COMMON_INPUT: Final = (
     "It has none of the cluster's inputs, so these are guesses. With other sensors, it can only "
     "learn alone."
@@ -217,44 +215,17 @@ class Asker:
             for own in (classes, classes[first:])
         )
         own_labels = Labels(unknown, ever, since, dict(self._given.labels))
-        own_inputs = (self._table.find(names[x]) for x in schema.row_columns if x in names)
-        inputs = [each for each in own_inputs if each is not None][:COLUMNS_MAX]
-        ended = {x: np.flatnonzero(classes == schema.classes.index(x)) for x in {*ever} - {*since}}
-        apart = set[tuple[str, str]]()
-        for label in own_labels.open[:CATEGORIES_MAX]:
-            rows = np.flatnonzero(places == labels.index(label))
-            apart |= {
-                (label, x) for x, earlier in ended.items() if are_apart(inputs, earlier, rows)
-            }
-        # Readings in another unit are unlike all others, whatever their classes.
-        possible = {} if trial.units else self._possible_shares(column)
-        own_labels = evolve(own_labels, apart=apart, possible=possible)
-        yield from ask_labels(schema, own_labels, trial.leanings(), is_novel=self._is_novel())
-
-    def _possible_shares(self, target: Column) -> dict[str, float]:
-        labels, places = labels_of(target)
-        if len(labels) > 2 * CATEGORIES_MAX:
-            return {}
-        inputs = {}
-        for lane in lanes_of(self._schema, self._evidence.manifest.groups):
-            column = self._table.find(self._names.get(lane.name, ""))
-            # The statistics are in the cluster's unit, and of the increases of totals.
-            if column is not None and column.kind == "numbers":
-                has_same_unit = name_and_unit(column)[1] in ("", lane.unit)
-                if has_same_unit and lane.name not in self._schema.increases:
-                    inputs[lane] = column
-        rows = {label: np.flatnonzero(places == place) for place, label in enumerate(labels)}
-        return possible_shares(inputs, rows, self._evidence.others)
-
-    def _is_novel(self) -> bool:
-        """Whether the readings are unlike those of all other devices."""
-        for name, own in self._names.items():
-            column = self._table.find(own)
-            if name in self._usual and column is not None and column.kind == "numbers":
-                mean, deviation = self._usual[name]
-                if abs(_moments(column)[0] - mean) > NOVEL * deviation:
-                    return True
-        return False
+        if not own_labels.open:
+            return
+        rows = {x: np.flatnonzero(places == labels.index(x)) for x in own_labels.open}
+        rows |= {x: np.flatnonzero(classes == schema.classes.index(x)) for x in ever}
+        own = {x: trial.features_at(each[-COMPARED_ROWS:]) for x, each in rows.items()}
+        readable = {name: each for name, each in own.items() if each is not None}
+        likenesses = None
+        summaries = self._evidence.summaries
+        if len(readable) == len(own) and (summaries or self._evidence.model is None):
+            likenesses = find_likenesses(readable, own_labels, summaries)
+        yield from ask_labels(schema, own_labels, trial.leanings(), likenesses)
 
     def _theirs(self, place: int, name: str) -> Thing:
         schema = self._schema

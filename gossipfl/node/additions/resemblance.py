@@ -1,104 +1,84 @@
-"""Compares a machine's rows of a label with its own rows of a class, and with other devices."""
+"""Finds the class for which the cluster would take the rows of a new label.
 
-from collections.abc import Mapping, Sequence
+A network takes any row for some class, and changes as it learns. So this compares the rows with
+what it learns from: the summaries of other devices, and the machine's own rows of each class.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.data.quality.sizes import Lane
-from gossipfl.data.recipe import CLASS_ROWS_MIN
-from gossipfl.data.table import Column
-from gossipfl.data.transforms.coarse import noise_floor
-from gossipfl.data.transforms.statistics import Moments
+from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.learning.rehearsal.summary import Summary
+from gossipfl.node.additions.labels import Labels
 
-# Rows are apart from this Mahalanobis distance on. A classifier then gets nine tenths right.
-APART: Final = 2.5
-# Rows that are compared of each side: at most, and next to the change of the labels.
-ROWS_MAX: Final = 200
-ADJACENT_ROWS: Final = 30
-# Added to the correlations, so that nearly equal columns do not magnify a small drift.
-RIDGE: Final = 0.1
-# An input tells labels apart if they explain this share of its variance.
-TELLING: Final = 0.6
-# The quantile of those inputs' distances that counts. Among many, a few differ on every machine.
-DIFFERING: Final = 0.75
+# Rows are taken for the nearest class within this share of its distance to the next class, or
+# within this many deviations, by which the same class differs between real devices.
+NEAR: Final = 0.4
+DEVIATIONS: Final = 1.5
+# Each input has at least this share of its variance within the classes, as texts have none.
+WITHIN_MIN: Final = 0.01
+TINY: Final = 1e-30
 
 
-def are_apart(inputs: Sequence[Column], earlier: IndexArray, later: IndexArray) -> bool:
-    """Whether two sets of rows clearly have other readings. Too few rows never do.
+def find_likenesses(
+    own: Mapping[str, Float32Array], labels: Labels, summaries: Mapping[str, Sequence[Summary]]
+) -> dict[str, str] | None:
+    """The class of each open label that has one. None unless two classes are described.
 
-    A column can drift, so the last of the earlier rows must also be unlike the first later ones.
+    own: the machine's rows f32[n, inputs] of these labels and of its classes.
+    summaries: those of other devices, by their classes.
     """
-    if not inputs:
-        return False
-    rows = np.concatenate([earlier[-ROWS_MAX:], later[:ROWS_MAX]])
-    count = min(len(earlier), ROWS_MAX)
-    readings = np.concatenate([_as_numbers(each.take(rows)) for each in inputs], axis=1)
-    # Raw vibrations differ only in how far they swing.
-    swings = np.abs(readings - np.median(readings[:count], axis=0))
-    values = np.concatenate([readings, swings], axis=1)
-    values = values[:, np.ptp(values, axis=0) > 0]
-    if not values.size:
-        return False
-    first, second = np.split(values, [count])
-    residuals = np.concatenate([first - first.mean(0), second - second.mean(0)])
-    deviations = np.maximum(residuals.std(0), 1e-3 * values.std(0))
-    residuals /= deviations
-    width = values.shape[1]
-    correlations = residuals.T @ residuals / len(rows)
-    correlations += (RIDGE + width / len(rows)) * np.eye(width)
+    mine = {name: _describe_rows(rows) for name, rows in own.items()}
+    theirs = {name: _describe_summaries(each) for name, each in summaries.items()}
+    # A class that both have shows how this machine differs from the others.
+    shifts = [mine[name] - theirs[name] for name in mine.keys() & theirs.keys()]
+    shift = np.mean(shifts, axis=0) * [[1], [0]] if shifts else 0.0
+    classes = {name: each + shift for name, each in theirs.items()}
+    classes |= {name: each for name, each in mine.items() if name in labels.ever}
+    if len(classes) < 2:
+        return None
+    # A drift would tell the classes that have ended from the labels that go on.
+    present = [each for name, each in mine.items() if name in labels.open or not labels.lacks(name)]
+    weights = _weigh_inputs(classes.values(), present)
 
-    def differ(before: Float64Array, after: Float64Array) -> bool:
-        shift = (after.mean(0) - before.mean(0)) / deviations
-        by_chance = width * (1 / len(before) + 1 / len(after))
-        return bool(shift @ np.linalg.solve(correlations, shift) > APART**2 + by_chance)
+    def distance(first: Float64Array, second: Float64Array) -> float:
+        return float(np.nansum(weights * (first - second) ** 2) ** 0.5)
 
-    return differ(first, second) and differ(first[-ADJACENT_ROWS:], second[:ADJACENT_ROWS])
+    found = {}
+    for label in labels.open:
+        nearest, *others = sorted(classes, key=lambda name: distance(mine[label], classes[name]))
+        gap = min(distance(classes[nearest], classes[name]) for name in others)
+        if distance(mine[label], classes[nearest]) < max(NEAR * gap, DEVIATIONS):
+            found[label] = nearest
+    return found
 
 
-def possible_shares(
-    inputs: Mapping[Lane, Column], rows: Mapping[str, IndexArray], others: Sequence[Moments]
-) -> dict[str, float]:
-    """For each label, the largest share of another device's rows that can be like its rows.
+def _describe_rows(rows: Float32Array) -> Float64Array:
+    """f64[2, inputs]: means and deviations. Raw vibrations differ only in the second."""
+    clipped = np.clip(rows, *np.quantile(rows, (0.02, 0.98), axis=0)).astype(np.float64)
+    return np.stack([clipped.mean(0), clipped.std(0)])
 
-    At most 1 / (1 + z²) of any rows have a mean z deviations away (Cantelli's inequality).
-    Only inputs that tell the labels apart count, since the others can differ with the site.
-    Empty without such inputs.
+
+def _describe_summaries(summaries: Sequence[Summary]) -> Float64Array:
+    """Like `_describe_rows`. It has NaN for an input that is newer than a summary."""
+    shares = np.array([each.count for each in summaries]) / sum(each.count for each in summaries)
+    means = np.array([each.mean for each in summaries], np.float64)
+    variances = [each.variance for each in summaries] + (means - shares @ means) ** 2
+    return np.stack([shares @ means, np.sqrt(shares @ variances)])
+
+
+def _weigh_inputs(
+    classes: Collection[Float64Array], labels: Sequence[Float64Array]
+) -> Float64Array:
+    """f64[inputs], for a distance in deviations within a class.
+
+    An input counts as far as it tells classes or labels apart. Others can vary with the site.
     """
-    rows = {label: own for label, own in rows.items() if len(own) >= CLASS_ROWS_MIN}
-    if len(rows) < 2 or not others:
-        return {}
-    squares = []
-    for lane, column in inputs.items():
-        numbers = column.numbers()
-        groups = [numbers[own][~column.missing[own]].astype(np.float64) for own in rows.values()]
-        if min(map(len, groups)) < CLASS_ROWS_MIN:
-            continue
-        groups = [np.clip(x, *np.quantile(x, (0.05, 0.95), method="nearest")) for x in groups]
-        means = np.array([each.mean() for each in groups])
-        variances = np.array([each.var() for each in groups])
-        if means.var() <= TELLING * (means.var() + variances.mean()):
-            continue
-        their_means = np.array([each.mean[lane.place] for each in others], np.float64)
-        their_variances = np.array([each.variance[lane.place] for each in others], np.float64)
-        # A device that lacks the input has a constant for it.
-        varies = np.sqrt(their_variances) > noise_floor(their_means)
-        shifts = means[:, None] - lane.offset - their_means
-        spreads = variances[:, None] + their_variances
-        squares.append(np.divide(shifts**2, spreads, out=np.zeros_like(shifts), where=varies))
-    if not squares:
-        return {}
-    nearest = np.quantile(squares, DIFFERING, axis=0, method="higher").min(axis=1)
-    return dict(zip(rows, (1 / (1 + nearest)).tolist(), strict=True))
-
-
-def _as_numbers(column: Column) -> Float64Array:
-    """f64[n, k]: the readings or an indicator of each text, and an indicator of the gaps."""
-    gaps = column.missing
-    if column.kind == "words" or gaps.all():
-        texts = np.unique(column.values[~gaps])
-        return np.column_stack([column.values[:, None] == texts, gaps]).astype(np.float64)
-    numbers = column.numbers()
-    low, middle, high = np.quantile(numbers[~gaps], (0.01, 0.5, 0.99), method="nearest")
-    return np.column_stack([np.where(gaps, middle, np.clip(numbers, low, high)), gaps])
+    between = np.maximum(np.var([*classes], axis=0), np.var(labels, axis=0)).sum(0)
+    between = np.nan_to_num(between)
+    within = np.mean([deviations**2 for _, deviations in (*classes, *labels)], axis=0)
+    within = np.fmax(within, WITHIN_MIN * between) + TINY
+    shares = (between / (between + within)) ** 2
+    return np.asarray(shares / (shares.sum() + TINY) / within)

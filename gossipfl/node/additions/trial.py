@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.common.arrays import Float64Array, IndexArray
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat, factor_in
@@ -37,6 +37,7 @@ class Trial:
         names: the cluster's name of a column -> that in the table.
         """
         schema = evidence.manifest.schema
+        self._whole = table
         self._table = table.take(np.arange(0, len(table), -(-len(table) // ROWS_MAX)))
         self._evidence = evidence
         self._schema = schema
@@ -49,17 +50,17 @@ class Trial:
         self._absent = {name for name, own in found.items() if not own}
         self._target = self._table.find(names.get(schema.target[0], schema.target[0]))
 
-    def _rows(self, given: FileFormat) -> Dataset | None:
+    def _rows(self, table: Table, given: FileFormat) -> Dataset | None:
         """Their targets are values if all rows have them."""
         schema = self._schema
         if schema.windowing.length > 1 or schema.increases or not schema.has_readings_as_inputs:
             return None
         try:
-            features = make_features(order(self._table), schema, given).values
-            values = None if schema.classes else read_values(self._table, schema, given)[0]
+            features = make_features(order(table), schema, given).values
+            values = None if schema.classes else read_values(table, schema, given)[0]
         except DataError:
             return None
-        if len(features) != len(self._table):  # equal rows were dropped
+        if len(features) != len(table):  # equal rows were dropped
             return None
         targets = np.empty((len(features), 0), np.float32)
         if values is not None and (is_known := ~np.isnan(values).any(1)).any():
@@ -71,7 +72,7 @@ class Trial:
     def units(self) -> list[OtherUnit]:
         """The columns that would then need another unit."""
         manifest = self._evidence.manifest
-        rows = self._rows(self._given)
+        rows = self._rows(self._table, self._given)
         lanes = lanes_of(self._schema, manifest.groups) if manifest.pools_statistics else ()
         if rows is None or not lanes:
             return []
@@ -87,10 +88,19 @@ class Trial:
         ]
 
     @cached_property
+    def _with_units(self) -> FileFormat:
+        units = (ask_unit(each, is_of_input=True).same[0] for each in self.units)
+        return evolve(self._given, unit=(*self._given.unit, *units))
+
+    def features_at(self, places: IndexArray) -> Float32Array | None:
+        """The inputs f32[n, inputs] of these rows of the table."""
+        rows = self._rows(self._whole.take(places), self._with_units)
+        return None if rows is None else rows.features
+
+    @cached_property
     def _answers(self) -> tuple[Float64Array, Dataset] | None:
         model = self._evidence.model
-        units = (ask_unit(each, is_of_input=True).same[0] for each in self.units)
-        rows = self._rows(evolve(self._given, unit=(*self._given.unit, *units)))
+        rows = self._rows(self._table, self._with_units)
         return None if model is None or rows is None else (answers_of(model, rows.features), rows)
 
     def _label_places(self) -> tuple[tuple[str, ...], IndexArray]:

@@ -40,6 +40,8 @@ READ_MIN_S: Final = 30.0
 READ_MAX_S: Final = 1800.0
 # The model can change an answer until this many exchanges, and is asked each time they double.
 EXCHANGES_MAX: Final = 1024
+# Seconds for which new labels wait for the summaries of other devices.
+SUMMARIES_S: Final = 20.0
 # Seconds after which the owner is told of texts that the cluster has not added.
 PATIENCE_S: Final = 60.0
 # The texts that the cluster's next definition, or else the local one, usually has.
@@ -65,6 +67,7 @@ class RowWatch:
         self._due_s = -math.inf
         self._started_s = trio.current_time()
         self._needs_evidence = False
+        self._lacks_summaries = False
         self._texts_asked_s = math.inf
         self._local: set[str] = set()
         self._passing: dict[str, list[str]] = {}
@@ -146,7 +149,16 @@ class RowWatch:
         exchanges = (min(job.model.mixer.applied, EXCHANGES_MAX) for job in self._jobs)
         statistics = [len(job.sharing.moments.entries()).bit_length() for job in self._jobs]
         has_begun = [job.model.rounds > 0 for job in self._jobs]
-        return self._is_settling, has_begun, statistics, [each.bit_length() for each in exchanges]
+        summaries = self._awaits_summaries(), [job.summaries.edition for job in self._jobs]
+        counts = statistics, [each.bit_length() for each in exchanges]
+        return self._is_settling, has_begun, counts, summaries
+
+    def _awaits_summaries(self) -> bool:
+        """Whether those of other devices are still to come. No class can be taken back."""
+        is_early = trio.current_time() - self._started_s < SUMMARIES_S
+        has_joined = self._definitions.definer != self._context.own_key
+        lacks = any(job.rehearsing and not job.summaries.others() for job in self._jobs)
+        return is_early and has_joined and lacks
 
     @property
     def _is_settling(self) -> bool:
@@ -188,6 +200,7 @@ class RowWatch:
                 outline = await self._columns.outline(context.run_blocking, anew=True)
             outlines = outline.machines or {ONLY: outline}
         self._needs_evidence = False
+        self._lacks_summaries = self._awaits_summaries()
         used = used_columns(evidence)
         for name in context.config.machines:
             async with context.bulk:
@@ -224,7 +237,9 @@ class RowWatch:
             questions = [*dict.fromkeys(x for asker in askers for x in asker.questions())]
             self._questions[name] = questions
             self._needs_evidence |= any(each.has_pairs for each in askers)
-            if self._is_settling and self._needs_evidence:
+            waits = self._lacks_summaries and any(unknown.values())
+            self._needs_evidence |= waits
+            if waits or (self._is_settling and self._needs_evidence):
                 return [], {}
         self._needs_evidence |= bool(questions)
         schemas = [each.manifest.schema for each in evidence]
@@ -256,7 +271,7 @@ class RowWatch:
             if rows is not None and not rows.readings.seen:
                 counts = unknown.get(schema.target[0], Counter())
                 meant = dict(self._context.config.machines[name].format.labels)
-                questions += ask_labels(schema, Labels(counts, (), (), meant), {}, is_novel=True)
+                questions += ask_labels(schema, Labels(counts, (), (), meant), {})
         return questions
 
     def _tell(self, name: str, questions: list[Question], texts: UnknownTexts) -> None:

@@ -1,35 +1,40 @@
-"""Labels that follow a device's classes are other names of them only if the readings go on."""
+"""A new label may be another name of a class only if it has that class's readings."""
 
 import numpy as np
 import pytest
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.cleaning.timeline import order
-from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.outline import outline_of
 from gossipfl.data.table import Column, Table, number_column
-from gossipfl.data.transforms.statistics import moments_of
+from gossipfl.learning.rehearsal.summary import summarise
 from gossipfl.node.additions.asking import Asker
 from gossipfl.node.additions.evidence import Evidence
-from gossipfl.node.additions.resemblance import are_apart
 
 SCHEMA = Schema(columns=("gas", "soot", "warmth"), target="smell", classes=("air", "fog", "smoke"))
 AIR, SMOKE, COFFEE, ROSE = (20, 20), (30, 40), (40, 20), (10, 35)
 FOG = 20, 30
 
 
-def device(*levels: tuple[int, int], warmth: float = 20):
-    """The statistics of another device with 100 rows at each of these levels."""
-    means = np.repeat([(*level, warmth) for level in levels], 100, axis=0)
-    features = np.random.default_rng(1).normal(means, 2).astype(np.float32)
-    rows = Dataset(features=features, targets=features[:, :1], columns=SCHEMA.names, source="")
-    return moments_of(rows, b"", "feature").rounded()
+def device(warmth: float = 20, **levels: tuple[int, int]):
+    """The summaries of another device with 100 rows of each of these classes."""
+    rng = np.random.default_rng(1)
+    summaries = {}
+    for name, level in levels.items():
+        rows = rng.normal((*level, warmth), 2, (100, 3)).astype(np.float32)
+        summaries[name] = [summarise(rows, np.zeros((100, 0), np.float32), 0, 100, rng)]
+    return summaries
 
 
-def ask(*recordings: tuple[str, tuple[int, int]], drift: float = 0, others=()) -> dict[str, str]:
+OTHERS = device(air=AIR, fog=FOG, smoke=SMOKE)
+
+
+def ask(
+    *recordings: tuple[str, tuple[int, int]], drift: float = 0, others=OTHERS
+) -> dict[str, str]:
     """The suggested classes after 100 rows of each label with these levels."""
     words = tuple(dict.fromkeys(label for label, _ in recordings))
     codes = np.repeat([words.index(label) for label, _ in recordings], 100).astype(np.int32)
@@ -39,7 +44,7 @@ def ask(*recordings: tuple[str, tuple[int, int]], drift: float = 0, others=()) -
     columns = [*map(number_column, SCHEMA.row_columns, readings.T, strict=False)]
     columns.append(Column(name="smell", kind="words", values=codes, words=words))
     table = Table(source="", columns=(*columns,), lines=np.arange(len(codes)))
-    evidence = Evidence(Manifest(cluster="test", schema=SCHEMA), others)
+    evidence = Evidence(Manifest(cluster="test", schema=SCHEMA), summaries=others)
     questions = Asker(table, outline_of(order(table), {}), FileFormat(), evidence).questions()
     return {label: name for each in questions for label, name in each.same}
 
@@ -49,61 +54,36 @@ def test_classes_that_were_recorded_in_turn_raise_no_question():
     assert ask(("air", AIR), ("smoke", SMOKE), *[("coffee", COFFEE), ("rose", ROSE)] * 2) == {}
 
 
-def test_a_name_like_that_of_a_class_is_a_new_class_if_its_readings_differ():
-    assert ask(("smoke", SMOKE), ("smoke of roses", ROSE)) == {}
-    assert ask(("smoke", SMOKE), ("smokke", SMOKE)) == {"smokke": "smoke"}
+def test_another_word_for_a_class_is_known_by_its_readings_and_not_by_its_spelling():
+    assert ask(("air", AIR), ("fire", SMOKE)) == {"fire": "smoke"}
+    assert ask(("air", AIR), ("smokke", COFFEE)) == {}
 
 
-def test_renamed_classes_are_paired_by_their_readings():
-    renamed = ask(("air", AIR), ("smoke", SMOKE), ("Dunst", SMOKE), ("Luft", AIR))
-    assert renamed == {"Dunst": "smoke", "Luft": "air"}
+@pytest.mark.parametrize("others", [OTHERS, {}])
+@pytest.mark.parametrize("drift", [0, 0.01])
+def test_renamed_classes_are_paired_by_their_readings(others, drift):
+    recordings = ("air", AIR), ("smoke", SMOKE), ("Dunst", SMOKE), ("Luft", AIR)
+    assert ask(*recordings, others=others, drift=drift) == {"Dunst": "smoke", "Luft": "air"}
 
 
-@pytest.mark.parametrize(
-    "others", [(device(AIR, FOG), device(AIR, SMOKE)), (device(AIR, FOG, SMOKE),)]
-)
-def test_a_device_that_shares_no_class_is_asked_only_about_familiar_readings(others):
-    assert ask(("coffee", COFFEE), ("rose", ROSE), others=others) == {}
-    assert ask(("1", COFFEE), ("2", ROSE), others=others)
-    renamed = ask(("Luft", AIR), ("Nebel", FOG), ("Rauch", SMOKE), others=others)
-    assert {*renamed.values()} == {*SCHEMA.classes}
-    mixed = ask(("Luft", AIR), ("Nebel", FOG), ("coffee", COFFEE), others=others)
-    assert [label for label, name in mixed.items() if label == name] == ["coffee"]
+def test_a_device_that_shares_no_class_is_asked_only_about_familiar_readings():
+    assert ask(("coffee", COFFEE), ("rose", (5, 45))) == {}
+    renamed = ask(("Luft", AIR), ("Nebel", FOG), ("Rauch", SMOKE))
+    assert renamed == {"Luft": "air", "Nebel": "fog", "Rauch": "smoke"}
+    assert ask(("Luft", AIR), ("coffee", COFFEE)) == {"Luft": "air"}
 
 
 def test_other_words_are_a_question_at_a_warmer_site():
-    others = (device(AIR, FOG, SMOKE, warmth=-10),)
-    assert ask(("Luft", AIR), ("Rauch", SMOKE), others=others)
+    others = device(-10, air=AIR, fog=FOG, smoke=SMOKE)
+    assert ask(("Luft", AIR), ("Rauch", SMOKE), others=others) == {"Luft": "air", "Rauch": "smoke"}
 
 
-def test_a_similar_name_is_a_new_class_if_no_other_device_has_its_readings():
-    others = (device(AIR, FOG, SMOKE),)
-    assert ask(("air", AIR), ("smoke of roses", COFFEE), others=others) == {}
-    assert ask(("air", AIR), ("smokke", SMOKE), others=others) == {"smokke": "smoke"}
-
-
-def test_a_drifting_input_does_not_hide_renamed_classes():
-    assert ask(("air", AIR), ("Luft", AIR), ("Rauch", SMOKE), drift=0.05)["Luft"] == "air"
+def test_another_word_is_a_question_on_a_machine_whose_readings_are_all_higher():
+    assert ask(("air", (35, 35)), ("fire", (45, 55))) == {"fire": "smoke"}
 
 
 def test_numbers_in_place_of_words_raise_a_question_whatever_their_readings():
     assert {*ask(("air", AIR), ("1", COFFEE), ("2", ROSE))} == {"1", "2"}
-
-
-@pytest.mark.parametrize("rows", [5, 30, 500])
-@pytest.mark.parametrize("width", [1, 8, 64])
-def test_rows_of_one_distribution_are_not_apart(rows, width):
-    readings = np.random.default_rng(0).normal(size=(width, 2 * rows))
-    inputs = [number_column("x", each) for each in readings]
-    assert not are_apart(inputs, np.arange(rows), np.arange(rows, 2 * rows))
-
-
-@pytest.mark.parametrize("factor", [20, np.nan])
-def test_rows_with_other_swings_or_gaps_are_apart(factor):
-    readings = np.random.default_rng(0).normal(size=(3, 200))
-    readings[:, 100:] *= factor
-    inputs = [number_column("x", each) for each in readings]
-    assert are_apart(inputs, np.arange(100), np.arange(100, 200))
 
 
 @pytest.mark.parametrize(("name", "asked"), [("ap 7", []), ("hall routr", ["hall router"])])
