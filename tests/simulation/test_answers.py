@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl import Model
 from gossipfl.cli.output.fleet_list import print_fleet
 from gossipfl.cli.status import _facts
 from gossipfl.fleet.metrics import write_metrics
@@ -258,6 +259,26 @@ async def test_deleted_rows_end_their_problem_also_in_a_full_sample(autojump_clo
         del house.lines[300:]
         house.save()
         await until(lambda: machine.status()["growth"] is None, within_s=500)
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_a_small_sample_of_a_long_log_teaches_two_rare_states(autojump_clock, cluster, seed):
+    rng = np.random.default_rng(seed)
+    centres = {"on": (1400, 300), "off": (20, 10), "dragging": (650, 160), "blocked": (20, 650)}
+    states = ["off" if row % 50 >= 35 else "on" for row in range(20_000)]
+    states[10_000:10_020] = ["dragging"] * 20
+    states[15_000:15_020] = ["blocked"] * 20
+    readings = rng.normal([centres[state] for state in states], [30, 8]).round(1)
+    lines = (f"{x},{y},{state}\n" for (x, y), state in zip(readings, states, strict=True))
+    log = cluster.folder / "fan.csv"
+    log.write_text("speed,power,state\n" + "".join(lines))
+    machine = cluster.found_by("fan", data=str(log), target="state", rows_max=1000)
+    async with cluster.open():
+        await trio.sleep(60)
+        model = answered_model(machine.agent.report_model(), machine.agent.context.agreement)
+    for state, centre in centres.items():
+        answers = Model(model).predict(rng.normal(centre, [30, 8], (100, 2)))
+        assert np.mean(answers == state) > 0.9
 
 
 async def test_a_node_and_its_twin_both_follow_a_step_down_to_the_noise(autojump_clock, cluster):
