@@ -22,6 +22,8 @@ WIDTH_MAX: Final = 128
 # less than the second number, a share of the labels' variance.
 WRONG: Final = 9.0
 USUAL_MIN: Final = 0.0025
+# Answers have shifted if they move by this many times the usual squared error.
+SHIFTED: Final = 2.5
 # A value is wild if its error is this many times the usual one.
 WILD: Final = 50.0
 # No label is wrong in a row with an input this many deviations from the mean, and no class in
@@ -121,6 +123,11 @@ class Law:
         np.random.default_rng(0).shuffle(shuffled[:, place])
         changes = self.answer(shuffled) - self.answer(inputs)
         return bool(np.square(changes).sum(1).mean() / 2 > self.usual)
+
+    def is_shifted_in(self, other: Law, inputs: Float32Array) -> bool:
+        """Whether a law that has learnt further rows answers differently for these inputs."""
+        shifts = other.answer(inputs) - self.answer(inputs)
+        return bool(np.square(shifts).sum(1).mean() > SHIFTED * self.usual)
 
     def are_wrong(self, rows: Dataset) -> Mask:
         return self.check(rows.features, rows.target_matrix(len(self.level)))[1]
@@ -236,7 +243,8 @@ class Band:
         law = Law.fit(inputs, values, has_classes=False)
         labels = rows.targets.astype(np.float64)
         width = np.quantile(np.abs(labels - law.answer(rows.features)), WITHIN, axis=0)
-        width = np.maximum(width, np.sqrt(USUAL_MIN * values.var(0)))
+        # With many inputs for its rows, a law fits these much better than any others.
+        width = np.maximum(width, np.sqrt(law.usual * values.var(0) / max(law.variance, 1e-30)))
         margin = BEYOND / law.factors
         known = np.array([inputs.min(0) - margin, inputs.max(0) + margin])
         return cls(law, width, labels.min(0), labels.max(0), known)

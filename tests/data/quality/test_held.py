@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.finding import Cause, Reference
@@ -111,3 +112,26 @@ def test_a_stuck_input_is_found_beside_a_slow_drift_although_it_flickers(numbers
 def test_a_steady_input_with_noise_is_not_stuck_although_the_target_drifts():
     speed = np.random.default_rng(1).normal(22, 0.04, 120).round(2)
     assert not blames_speed(pump(speed, speed, np.linspace(0, 8, 120)))
+
+
+@pytest.mark.parametrize("has_classes", [False, True])
+def test_a_slow_input_that_rests_while_something_else_happens_is_not_stuck(has_classes):
+    """A thermometer wavers while the air moves. Smoke comes and goes in still air."""
+    rng = np.random.default_rng(0)
+    is_still = np.isin(np.arange(2400) % 200, np.arange(50, 110))
+    drift = np.cumsum(np.where(is_still, 0, rng.normal(-0.003, 0.01, 2400)))
+    room = (25 + drift + rng.normal(0, np.where(is_still, 0, 0.08))).round(1)
+    smoke = drift + 2.5 + rng.normal(0, np.where(is_still, 2, 0.1))
+    features = np.column_stack([room, rng.normal(size=2400)]).astype("f4")
+    schema = evolve(PUMP, classes=("clean", "smoke"), target_scale=()) if has_classes else PUMP
+    targets = (smoke > 0).astype(np.int64) if has_classes else smoke[:, None].astype("f4")
+    rows = Dataset(features=features, targets=targets, columns=PUMP.names, source="")
+    assert not any(x.column == "speed" for x in screen(rows, schema, Reference()).findings)
+
+
+def test_an_input_whose_rests_each_have_one_label_is_not_stuck():
+    """Such as the light in a room, while the same people sit there."""
+    speeds = np.repeat([18.0, 22.0, 26.0, 20.0, 24.0], 60)
+    rows = pump(speeds, speeds)
+    rows.targets[250:, 0] = np.repeat([70, 40, 80, 30, 75], 60) + np.arange(300) % 3 / 10
+    assert not blames_speed(rows)

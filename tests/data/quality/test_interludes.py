@@ -3,8 +3,10 @@
 import numpy as np
 import pytest
 
+from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.finding import Cause, Reference
 from gossipfl.data.quality.screen import screen
+from gossipfl.data.schema import Schema
 from tests.data.quality.test_nonsense import BROKEN, HEAT, HONEST, changed, heat
 
 
@@ -38,3 +40,15 @@ def test_a_reversed_clamp_is_named_with_its_place(start, stop):
 def test_other_changes_are_no_interlude(change, stretch):
     causes = [finding.cause for finding in screened(change, stretch).findings]
     assert Cause.INTERLUDE not in causes
+
+
+def test_a_state_that_only_the_middle_of_a_log_has_is_no_interlude():
+    """A runner rests, runs and rests again, and one law explains all of it."""
+    rng = np.random.default_rng(0)
+    speed = rng.uniform(0, 1, 600)
+    speed[200:400] = rng.uniform(1, 3, 200)
+    pulse = 70 + 60 * np.maximum(speed - 1, 0) + rng.normal(0, 3, 600)
+    schema = Schema(columns=("speed",), target="pulse")
+    features, targets = (each[:, None].astype("f4") for each in (speed, pulse))
+    rows = Dataset(features=features, targets=targets, columns=schema.names, source="")
+    assert not screen(rows, schema, Reference()).findings

@@ -49,6 +49,12 @@ def test_rows_without_times_are_counted(weather):
     assert stuck(weather, timed=False) == {"temperature": 0}
 
 
+def test_a_table_without_times_that_is_sorted_by_a_setting_is_not_stuck(weather):
+    weather["humidity"] = np.random.default_rng(0).choice([7.0, 28.0, 90.0], 20 * DAY_ROWS)
+    weather["humidity"][-3 * DAY_ROWS :] = 28
+    assert stuck(weather, timed=False) == {}
+
+
 def test_some_hours_are_no_standstill(weather):
     weather["temperature"][-DAY_ROWS // 2 :] = 14.7
     assert stuck(weather) == {}

@@ -188,6 +188,21 @@ def test_tiny_readings_of_another_shape_are_a_machine_that_stands_still(rng):
     assert scales(rng, rows) == {}
 
 
+@pytest.mark.parametrize("factors", [(1 / 50, 1 / 300, 1), (50, 300, 1)])
+def test_neither_of_two_machines_asks_if_one_has_only_stood_still(rng, factors):
+    assert scales(rng, machine(rng, *factors)) == {}
+
+
+def test_one_tiny_input_is_a_standstill_if_the_target_hardly_moves(rng):
+    rows = machine(rng, 1, 1 / 300, 1)
+    rows.targets[:] = rng.normal(30, 0.5, (300, 1))
+    assert scales(rng, rows) == {}
+
+
+def test_a_prefix_is_found_beside_a_second_column_in_another_unit(rng):
+    assert scales(rng, machine(rng, 16.7, 1000, 1))["load"] == 0.001
+
+
 def test_a_widened_scale_covers_both_ranges_within_two_deviations():
     assert widened((50, 10), (40, 110)) == (70, 20)
     assert widened((50, 10), (-10, 60)) == (30, 20)

@@ -19,6 +19,7 @@ from gossipfl.data.quality.law import (
     WIDTH_MAX,
     WRONG_SHARE,
     Band,
+    Law,
     spread,
     stretches,
 )
@@ -53,17 +54,24 @@ class Interludes(Check):
 
 
 def _find_interludes(rows: Dataset) -> Iterator[slice]:
-    """Only those that shift the mean of all values by more than their usual error."""
+    """Only those that shift the answers for the other rows by more than their usual error."""
     count = len(rows)
     end = int(END_SHARE * count)
     if end < FIRST_ROWS:
         return
     band = Band.fit(rows.take(spread(np.r_[:end, count - end : count])))
-    errors = band.errors(rows)
-    is_far = np.asarray((np.abs(errors) > FAR).any(1))
+    is_far = (np.abs(band.errors(rows)) > FAR).any(1)
     for stretch in stretches(is_far - WRONG_SHARE, EXCESS_MIN):
         is_long = stretch.stop - stretch.start >= STRETCH_MIN
         is_inside = stretch.start >= FIRST_ROWS and stretch.stop <= count - FIRST_ROWS
-        shift = np.abs(errors[stretch].sum(0)).max() / count
-        if is_long and is_inside and shift > 1:
+        if is_long and is_inside and _shifts_answers(rows, stretch):
             yield stretch
+
+
+def _shifts_answers(rows: Dataset, stretch: slice) -> bool:
+    """The ends of a log can lack a state of the machine, which one law explains with the others."""
+    is_kept = np.ones(len(rows), np.bool_)
+    with_it = Law.of(rows, is_kept, rows.targets.shape[1])
+    is_kept[stretch] = False
+    without = Law.of(rows, is_kept, rows.targets.shape[1])
+    return without.is_shifted_in(with_it, rows.features[spread(np.flatnonzero(is_kept))])

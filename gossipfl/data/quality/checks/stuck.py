@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, Final
 
 import numpy as np
-from attrs import define
+from attrs import Factory, define
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import IndexArray, Mask, runs
@@ -22,7 +22,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.quality.checks.nonsense import MENDED
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference
-from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, Band, Law, spread
+from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, WRONG, Band, Law, spread
 from gossipfl.data.quality.sizes import COLUMNS_MAX, Lane
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table, count_rows
@@ -40,6 +40,8 @@ HOLDS_MIN: Final = 3
 HOLD_ROWS: Final = 4
 # The labels beside a stuck input have this many times the usual squared error.
 HARMED: Final = 2.0
+# Its usual movement would cause at least this share of that error, unless the rows spoil the law.
+CAUSED_SHARE: Final = 0.25
 # Up to this many steps in the errors are changes of the law. A step makes at least this share of
 # its height between this many rows before and after it, which a drift does not.
 STEPS_MAX: Final = 3
@@ -122,30 +124,25 @@ class StuckInputs(Check):
 
     def _find(self, rows: Dataset, lane: Lane) -> Finding | None:
         readings = rows.features[:, lane.place].copy()  # adjacent numbers are faster
-        is_stuck = np.zeros(len(rows), np.bool_)
-        newest_start = len(rows)
-        for start, end in (*_constant_runs(readings), *_flickering_runs(readings)):
-            if np.median(readings[start:end]) == np.float32(self._fills.get(lane.name, np.nan)):
-                continue
-            # The first rows can be older than the sensor.
-            if start > 0 and (end < len(rows) or _keeps_moving(rows.targets[start:])):
-                is_stuck[start:end] = True
-                if end == len(rows):
-                    newest_start = min(newest_start, start)
-        if not is_stuck.any() or np.count_nonzero(np.diff(readings)) < FIRST_ROWS:
+        fill = np.float32(self._fills.get(lane.name, np.nan))
+        rests = [
+            slice(start, end)
+            for start, end in (*_constant_runs(readings), *_flickering_runs(readings))
+            if start > 0  # the first rows can be older than the sensor
+            and np.median(readings[start:end]) != fill
+        ]
+        if not rests or np.count_nonzero(np.diff(readings)) < FIRST_ROWS:
             return None
-        law = Law.of(rows, ~is_stuck, self._outputs)
-        if is_stuck[-1]:  # a problem is shown for this run, so earlier ones are no evidence for it
-            newest = np.arange(newest_start, len(rows))
-            is_stuck[newest] = self._is_harmed(law, rows, newest)
-        is_harmed = is_stuck.any() and self._is_harmed(law, rows, np.flatnonzero(is_stuck))
-        others = rows.features[spread(np.flatnonzero(~is_stuck))]
-        if not (is_harmed and law.relies_on(others, lane.place)):
+        is_moving = ~_marked(rests, len(rows))
+        law = Law.of(rows, is_moving, self._outputs)
+        stuck = [rest for rest in rests if _is_stuck(law, rows, lane.place, rest, is_moving)]
+        if not stuck:
             return None
+        is_stuck = _marked(stuck, len(rows))
         numbers = np.unique(readings[is_stuck])
         frozen_since = np.inf
         if is_stuck[-1] and rows.stamps is not None:
-            frozen_since = moments_of_rows(rows)[newest_start]
+            frozen_since = moments_of_rows(rows)[min(x.start for x in stuck if x.stop == len(rows))]
 
         def among(others: Dataset) -> Mask:
             """Since the sensor froze, also labels that happen to fit would bend the model."""
@@ -162,13 +159,45 @@ class StuckInputs(Check):
             among=among,
         )
 
-    def _is_harmed(self, law: Law, rows: Dataset, places: IndexArray) -> bool:
-        stuck = rows.take(spread(places))
-        labels = stuck.target_matrix(self._outputs)
-        errors = labels - law.answer(stuck.features)
-        if not rows.classification:
-            errors = _without_steps(errors)
-        return bool(min(errors.var(0).sum(), labels.var(0).sum()) > HARMED * law.usual)
+
+def _marked(rests: Sequence[slice], count: int) -> Mask:
+    flags = np.zeros(count, np.bool_)
+    for rest in rests:
+        flags[rest] = True
+    return flags
+
+
+def _is_stuck(law: Law, rows: Dataset, place: int, rest: slice, is_moving: Mask) -> bool:
+    """Whether the labels move on during a rest, as only the input's hidden movement explains.
+
+    Large errors alone show nothing. Other things can happen mostly while a slow quantity rests.
+    """
+    resting = rows.take(spread(np.arange(rest.start, rest.stop)))
+    if not _keeps_moving(resting.targets):
+        return False
+    # Rows do no harm if a law can learn them together with the others.
+    taught = Law.of(rows, is_moving | _marked([rest], len(rows)), len(law.level))
+    labels = resting.target_matrix(len(law.level))
+    expected = law.answer(resting.features)
+    errors = [labels - expected, labels - taught.answer(resting.features)]
+    if not rows.classification:
+        errors = [*map(_without_steps, errors)]
+    unexplained = min(each.var(0).sum() for each in (labels, *errors))
+
+    # Where the input would be if it had left its last reading as fast as it does elsewhere.
+    moving = rows.features[is_moving, place]
+    rng = np.random.default_rng(0)
+    firsts = rng.integers(len(moving), size=len(resting))
+    lags = rng.integers(rest.stop - rest.start, size=len(resting))
+    lasts = np.minimum(firsts + lags, len(moving) - 1)
+    before = rows.features[rest.start - 1, place]
+    resting.features[:, place] = before + moving[lasts] - moving[firsts]
+    effect = np.square(law.answer(resting.features) - expected).mean(0).sum()
+    others = rows.features[spread(np.flatnonzero(is_moving))]
+    is_grave = effect > WRONG * law.usual and law.is_shifted_in(taught, others)
+    return bool(
+        unexplained > HARMED * law.usual and (effect > CAUSED_SHARE * unexplained or is_grave)
+    )
 
 
 def _constant_runs(readings: Numbers) -> Iterator[tuple[int, int]]:
@@ -234,7 +263,7 @@ def _find_step(errors: Numbers) -> tuple[float, int]:
 
 
 def _keeps_moving(labels: Numbers) -> bool:
-    """A program that corrects the answer to one row changes its label only once or twice."""
+    """One event, or a program that corrects an answer, changes the label only once or twice."""
     changes = (labels[1:] != labels[:-1]).reshape(len(labels) - 1, -1).any(1)
     return bool(changes.sum() >= HOLDS_MIN)
 
@@ -285,7 +314,7 @@ class Run:
     rows: number of these rows. earlier: number of the rows before.
     changes: how often the number changed before.
     longest: most rows that had one number before, except for 0, which often means rest.
-    lowest, highest: of the numbers before.
+    numbers: some of those before, sorted, with the smallest and the largest.
     """
 
     value: float
@@ -295,17 +324,15 @@ class Run:
     earlier: int = 0
     changes: int = 0
     longest: int = 0
-    lowest: float = np.inf
-    highest: float = -np.inf
+    numbers: Numbers = Factory(lambda: np.zeros(0))
 
     def extend(self, values: Numbers, times: Numbers | None) -> None:
         """Add newer rows, f[n] without missing readings, n >= 1."""
         starts = np.flatnonzero(np.diff(values, prepend=np.asarray(self.value, values.dtype)) != 0)
         if starts.size:
             lasted = np.diff(np.concatenate([[-self.rows], starts]))
-            past = values[: starts[-1]]
-            self.lowest = min(self.lowest, self.value, float(past.min(initial=np.inf)))
-            self.highest = max(self.highest, self.value, float(past.max(initial=-np.inf)))
+            past = np.unique(np.concatenate([self.numbers, [self.value], values[: starts[-1]]]))
+            self.numbers = np.append(past[:-1][:CHANGES_MIN], past[-1])
             is_zero = np.concatenate([[self.value], values[starts[:-1]]]) == 0
             self.longest = max(self.longest, int(lasted[~is_zero].max(initial=0)))
             self.changes += starts.size
@@ -321,13 +348,18 @@ class Run:
         """Whether the number has been the same for much longer than before."""
         usual = self.earlier / max(1, self.changes)
         least = max(ROWS_MIN, LONGEST_TIMES * self.longest, USUAL_TIMES * usual)
-        is_long = self.since_s is None or self.newest_s is None or self.lasted_s >= DAY_S
+        # Rows without times can be sorted by a setting, which has few numbers.
+        is_long = (
+            len(self.numbers) > CHANGES_MIN if self.since_s is None else self.lasted_s >= DAY_S
+        )
         return is_long and self.rows >= least and not self.rests
 
     @property
     def rests(self) -> bool:
         """Whether the number is 0 or at the edge of the range."""
-        return self.value == 0 or not self.lowest < self.value < self.highest
+        return self.value == 0 or not (
+            self.numbers.size and self.numbers[0] < self.value < self.numbers[-1]
+        )
 
     @property
     def lasted_s(self) -> float:

@@ -126,7 +126,6 @@ class Units(Check):
         findings = [] if reference.others else [*filter(self._lasts, self._findings)]
         varying = [lane for lane in self._lanes if len(sizes_of(lane, reference.others))]
         is_off = any(not rows.features[:, x.place].any() for x in varying if not x.offset)
-        is_idle = is_off and sum(column.times < 1 / MACHINES for column in columns) > 1
         for column in columns:
             name = column.lane.name
             is_new = reference.is_new or name in changed | asked
@@ -135,9 +134,13 @@ class Units(Check):
             is_due |= column.is_target and column.times > THOUSANDFOLD
             if not is_due or reference.given.has_unit(name):
                 continue
-            if column.is_thousandfold(columns) and not (is_idle and column.times < 1):
+            activity = column.activity(columns)
+            is_beyond = _factor(column.times) > THOUSANDFOLD * activity
+            is_exact = _factor(column.times, column.prefix) < ALIKE and not is_off
+            is_idle = activity > ODD or (is_off and column.times < 1)
+            if column.is_thousandfold(columns) and (is_beyond or is_exact):
                 findings.append(column.finding(Cause.OTHER_UNIT))
-            elif name not in (*self.sized, *reference.sized) and not (is_off and column.times < 1):
+            elif name not in (*self.sized, *reference.sized) and not is_idle:
                 findings += map(column.finding, self._judge(column, rows, is_new=is_new))
         self._findings = findings
         return findings
@@ -231,7 +234,8 @@ class _Conversion:
 class _Column:
     """own, usual: a mean and a deviation.  others: f64[m, 2], those of each other device.
 
-    times: the own size over the usual one.  nearest: the factor to the most similar device.
+    times: the own size over the usual one.  prefix: the nearest power of a thousand.
+    nearest: the factor to the most similar device.
     """
 
     def __init__(
@@ -250,6 +254,7 @@ class _Column:
         self.usual = np.median(others, axis=0)
         apart = np.log(np.hypot(*own) / np.hypot(*others.T))
         self.times = math.exp(np.median(apart))
+        self.prefix = 1000.0 ** round(math.log(self.times, 1000))
         self.nearest = math.exp(np.abs(apart).min())
         self._units = _units_of(lane)
 
@@ -311,6 +316,15 @@ class _Column:
         most = math.sqrt(_factor(self.times))
         return any(_factor(x.times, self.times) < most for x in columns if x is not self)
 
+    def activity(self, columns: Sequence[_Column]) -> float:
+        """The largest factor, at least 1, by which other columns differ in the same direction.
+
+        At a standstill, several inputs are small and the target hardly moves. No unit does that.
+        """
+        others = (x for x in columns if x is not self and _factor(x.times) < THOUSANDFOLD)
+        factors = (x.own[1] / x.usual[1] if x.is_target else x.times for x in others)
+        return max([1.0, *(each if self.times > 1 else 1 / each for each in factors)])
+
     def is_thousandfold(self, columns: Sequence[_Column]) -> bool:
         if _factor(self.times) <= THOUSANDFOLD or self.nearest <= THOUSANDFOLD / MACHINES:
             return False
@@ -325,7 +339,7 @@ class _Column:
         named = self.conversion
         factor = float(f"{1 / self.times:.2g}")
         if _factor(self.times) > THOUSANDFOLD:
-            factor = 1000.0 ** round(math.log(factor, 1000))
+            factor = 1 / self.prefix
         unit = OtherUnit(
             name, self.times, float(self.own[0]), float(self.usual[0]), named.here, named.there
         )
