@@ -394,7 +394,7 @@ class TrainedModel(UsableModel):
         base = self.cluster_inputs
         if base is None:
             return ()
-        known = base.row_columns
+        known = *base.row_columns, *self.manifest.schema.machine_columns
         return tuple(name for name in self.manifest.schema.optional if name not in known)
 
     @property

@@ -63,7 +63,7 @@ def without_local_columns(model: TrainedModel, kept: Sequence[str] = ()) -> Trai
         is_secret = rule.kind == "number" and is_coordinate(name) and not find_name(name, kept)
         mean = model.scale.mean[place] + rule.offset
         is_fixed = is_secret and is_constant(mean, deviations[place], is_coordinate=True)
-        if is_fixed or rule.is_local:
+        if is_fixed or rule.is_local or name in schema.machine_columns:
             del rules[name]
     if len(rules) == len(schema.row_columns):
         return model

@@ -362,7 +362,7 @@ def load(
     ('outdoor', 'heating', 'celsius')
 
     task: the name of one of the node's tasks. Default: the first.
-    machine: whose thresholds, intervals and settings it has, if the node has several.
+    machine: whose answers, thresholds and settings it has, if the node has several.
     int8: predict, evaluate and export in 8-bit integers, after training with quantise="int8".
     shared: load the cluster's shared model, and not the node's own.
     options: how files for predictions are written, as for `gossipfl predict`. Default: as the

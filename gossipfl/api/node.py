@@ -42,6 +42,7 @@ from gossipfl.node.model_loading import (
     answered_model,
     answered_warnings,
     find_model,
+    for_machine,
     former_model,
     with_known_format,
 )
@@ -390,7 +391,7 @@ class Node:
     ) -> Model:
         """A copy of the model with which the node answers in this task, or in the first one.
 
-        machine: whose thresholds and intervals it has, if the node has several.
+        machine: whose answers, thresholds and intervals it has, if the node has several.
         shared: the cluster's shared model, and not the node's own.
         Raises StateError unless the node runs, and ConfigError if the cluster has no such task.
         """
@@ -421,7 +422,7 @@ class Node:
             # During a switch, the agent still runs the definition before the newest.
             running = {job.context.agreement.id.hex(): job.context.agreement for job in agent.jobs}
             agreement = running.get(answer.get("manifest", ""), agreement)
-        model = former or answered_model(answer, agreement, shared=shared)
+        model = for_machine(former or answered_model(answer, agreement, shared=shared), machine)
         warn_caller(() if shared else answered_warnings(answer))
         if not shared and answer.get("own") is None and former is None and model.is_initial:
             warn_caller([UNTRAINED_MODEL])

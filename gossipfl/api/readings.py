@@ -154,7 +154,8 @@ def read_readings(
         warn_caller(without_readings(int(empty.sum())))
         if examples.shape[1:] == (schema.width,) and np.isnan(examples).any():
             lanes = zip(schema.row_columns or schema.names, schema.places, strict=False)
-            inputs = evolve(inputs, gaps={x: np.isnan(examples[:, at[0]]) for x, at in lanes})
+            firsts = ((x, at[0]) for x, at in lanes if x not in schema.machine_columns)
+            inputs = evolve(inputs, gaps={x: np.isnan(examples[:, place]) for x, place in firsts})
     if not is_long:
         return inputs
     windowing = windowing_of(schema)

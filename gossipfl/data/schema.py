@@ -24,6 +24,8 @@ from gossipfl.errors import ConfigError, DataError
 
 CLASSES_MAX = 1000
 COLUMNS_MAX = 65_536
+# What the names of `machine_columns` begin with.
+MACHINE: Final = "machine: "
 _PLAIN_RULE: Final = ColumnRule()
 Anomalies = Literal["", "levels", "changes"]
 
@@ -259,6 +261,22 @@ class Schema:
         """Names of the features from optional columns."""
         rules = self.named_rules
         return tuple(name for column in self.optional for name in rules[column].names(column))
+
+    @property
+    def machine_columns(self) -> tuple[str, ...]:
+        """The switches of a local model that say which machine a row is of. No file has them."""
+        return tuple(name for name in self.optional if name.startswith(MACHINE))
+
+    def for_machine(self, machine: str) -> Schema:
+        """The schema that reads the rows of this machine. Any other gets a share of each switch."""
+        switches = self.machine_columns
+        if MACHINE + machine not in switches:
+            return self
+        rules = self.named_rules
+        rules |= {
+            name: rules[name].filled_with(float(name == MACHINE + machine)) for name in switches
+        }
+        return attrs.evolve(self, recipe=rules.values())
 
     @property
     def text_names(self) -> tuple[str, ...]:

@@ -285,8 +285,8 @@ def _with_positions(model: UsableModel, path: Path) -> tuple[UsableModel, list[s
             return model, []
         raise StateError(f"{NO_POSITIONS}. For its present order, export to {local_name}")
     inputs, classes = additions_of(base, model.manifest.schema)
-    if not (inputs or classes):
-        return model, []
+    if not ({*inputs} - {*model.manifest.schema.machine_columns} or classes):
+        return narrow(model, base) if inputs and not wants_local else model, []
     names = first_names([*inputs, *(f"the class {name}" for name in classes)], NAMES_MAX)
     if wants_local:
         return model, [f"unlike the cluster's model, it also has {names}"]

@@ -16,10 +16,11 @@ from gossipfl.cluster.draft import Definition, Draft, gives_positions, without_m
 from gossipfl.cluster.manifest import Manifest, open_agreement
 from gossipfl.common.arrays import decode_vector
 from gossipfl.common.files import read_bytes
-from gossipfl.common.machine_names import ONLY, kept_prefix, own_name
+from gossipfl.common.machine_names import ONLY, kept_prefix, name_key, own_name
 from gossipfl.common.paths import readable
 from gossipfl.common.warn import warn_caller
 from gossipfl.data.known_format import KnownFormat
+from gossipfl.data.schema import MACHINE
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import StateError
 from gossipfl.exports.model_files import read_model_file
@@ -97,6 +98,7 @@ def find_model(
     model: UsableModel
     if file is None:
         model, concerns = _model_of_node(readable(state), task, machine, best, shared)
+        model = for_machine(model, machine, warn)
         if not shared:
             _refuse_if_asking(concerns)
             warn(warnings_of(concerns))
@@ -157,6 +159,22 @@ def _read_agreed(device: Home, home: Home) -> tuple[Agreement, Definition | None
     """The agreement of the join file in `home`, and the newest definition."""
     admission = open_with(device.device_key(), read_bytes(home.admission, JOIN_FILE_MAX))
     return open_agreement(admission), newest_definition(home, admission)
+
+
+def for_machine(
+    model: TrainedModel, machine: str | None, warn: Callable[[Iterable[str]], None] = warn_caller
+) -> TrainedModel:
+    """The model with the answers of this machine, if those of the device's machines differ."""
+    schema = model.manifest.schema
+    names = [name.removeprefix(MACHINE) for name in schema.machine_columns]
+    if names and not machine:
+        warn(
+            [f"the machines differ, and these answers are between theirs: name one, as {names[0]}"]
+        )
+    for name in (name for name in names if name_key(name) == name_key(machine or "")):
+        manifest = attrs.evolve(model.manifest, schema=schema.for_machine(name))
+        return attrs.evolve(model, manifest=manifest)
+    return model
 
 
 def with_known_format(model: TrainedModel, home: Home, folder: Path, machine: str) -> TrainedModel:

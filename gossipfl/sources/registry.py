@@ -49,8 +49,8 @@ def open_sources(
 ) -> dict[str, Source]:
     """The source of each machine; see `open_source`."""
     return {
-        machine: open_source(own, schema, recorders.get(machine), machine, is_local=is_local)
-        for machine, own in config.machines.items()
+        x: open_source(own, schema.for_machine(x), recorders.get(x), x, is_local=is_local)
+        for x, own in config.machines.items()
     }
 
 

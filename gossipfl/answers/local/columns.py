@@ -12,7 +12,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.preprocessing.switches import with_texts
 from gossipfl.data.recipe import LOCAL_CATEGORIES_MAX, ColumnRule
-from gossipfl.data.schema import CLASSES_MAX, Schema
+from gossipfl.data.schema import CLASSES_MAX, MACHINE, Schema
 from gossipfl.data.transforms.constants import JITTER
 
 
@@ -59,6 +59,20 @@ def with_optional(schema: Schema, own: Schema, lacking: Collection[str]) -> Sche
         return schema
     optional = [name for name in schema.row_columns if name in (*schema.optional, *lacking)]
     return evolve(schema, recipe=_with_fills(schema, schema.named_rules, own), optional=optional)
+
+
+def with_machines(schema: Schema, own: Schema, machines: Collection[str]) -> Schema:
+    """With a switch for each of these machines.  own: has usual readings of the other inputs."""
+    if not machines:
+        return schema
+    names = [MACHINE + machine for machine in machines]
+    switches = [ColumnRule(kind="flag").filled_with(1 / len(names))] * len(names)
+    return evolve(
+        as_read(schema),
+        columns=(*schema.row_columns, *names),
+        recipe=(*_with_fills(schema, schema.named_rules, own), *switches),
+        optional=(*schema.optional, *names),
+    )
 
 
 def with_own_positions(schema: Schema, own: Schema, columns: Collection[str]) -> Schema:

@@ -31,7 +31,7 @@ class ModelChoice:
     )
     machine: str | None = setting(
         None,
-        "Machine whose thresholds and intervals to use, if the node has several. With live "
+        "Machine whose answers and thresholds to use, if the node has several. With live "
         "sensors, it also selects the sensors whose names contain it.",
     )
     best: bool = switch(

@@ -153,7 +153,8 @@ def make_features(
                 notes += _far(column, states[number] == FAR)
             if (gaps := states[number] == GAP).any():
                 missing += gaps
-                absent[name] = gaps
+                if name not in schema.machine_columns:
+                    absent[name] = gaps
                 _fill_from_other_rows(values, gaps, rule, places, schema, scale)
         notes += _notes_on_cells(column, name, rule, cells[number])
     unnamed = (name for name, own in zip(names, columns, strict=True) if _is_placeholder(own))

@@ -29,6 +29,7 @@ Row = Mapping[str, float | str | None]
 def own_inputs(schema: Schema, given: FileFormat) -> dict[str, ColumnRule]:
     """The rule of each column that the model reads, by this device's name for it."""
     own = given.own_names(schema)
+    own |= dict.fromkeys(schema.machine_columns, "")
     rules = ((own.get(name, name), rule) for name, rule in schema.named_rules.items())
     return {name: rule for name, rule in rules if name and rule.kind != "clock"}
 

@@ -158,7 +158,7 @@ class PresentAnswerer:
             model = self._answering.model(is_corrected=False)
         except StateError as error:
             raise Refusal("", str(error), HTTPStatus.SERVICE_UNAVAILABLE) from None
-        schema = model.manifest.schema
+        schema = model.manifest.schema.for_machine(self._context.machine)
         reader = None if self._answerer is None else self._answerer.reader
         if reader is None or (reader.schema, reader.given) != (schema, given):
             reader = Reader(schema, given)

@@ -82,6 +82,7 @@ class Reader:
         self._plans = Plans(schema, given)
         self.change_of = self._plans.change_of
         self._clocks = [place for place, rule in enumerate(schema.rules) if rule.kind == "clock"]
+        self._switches = [*map(schema.row_columns.index, schema.machine_columns)]
         self._names_max = len(self.inputs) + IGNORED_MAX
 
     def read(
@@ -171,6 +172,8 @@ class Reader:
             inputs, states, unfit = conversion.convert_rows(block, times, engine.cells())
             if unfit:
                 refusals.update(self._refuse_unfit(spelling, places, states))
+            if self._switches:  # they are no gaps
+                states[:, self._switches] = 0
             if len(places) == len(ignored) and not unfit:
                 return Examples(inputs, states, ignored, refusals)
             parts.append((places, inputs, states))

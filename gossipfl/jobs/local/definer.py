@@ -8,10 +8,11 @@ from typing import Final
 import trio
 from attrs import frozen
 
-from gossipfl.answers.local.columns import as_read, extend, with_own_positions
+from gossipfl.answers.local.columns import as_read, extend, with_machines, with_own_positions
 from gossipfl.answers.local.definition import is_table, local_manifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.recipe import CLASS_ROWS_MIN
+from gossipfl.data.schema import MACHINE
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.jobs.answering.model import AnsweringModel
 from gossipfl.jobs.context import JobContext
@@ -65,6 +66,9 @@ class LocalDefiner:
         fixed = answering.fixed
         # What the device has added so far. Its newest rows need not show all of it.
         self._former = fixed.base.manifest.schema if fixed and fixed.is_local else None
+        switches = self._former.machine_columns if self._former else ()
+        self._unlike = tuple(name.removeprefix(MACHINE) for name in switches)
+        self._compared: object = None
         self._due_s = -math.inf if self._former else math.inf
         self._alone_s = -math.inf if self._former else trio.current_time() + self._wait_s()
 
@@ -104,7 +108,9 @@ class LocalDefiner:
                     return wanted
             await trio.sleep(self._pause_s)
             self._pause_s = LOOK_S
-            with until_set(*flags):
+            # The local rows, on which machines are compared, come after their definition.
+            awaits_rows = present is not None and local is None and len(context.machines) > 1
+            with until_set(*flags), trio.move_on_after(POLL_S if awaits_rows else math.inf):
                 await trio.sleep_until(self._next_look_s())
 
     def _next_look_s(self) -> float:
@@ -163,7 +169,8 @@ class LocalDefiner:
         if any(count >= CLASS_ROWS_MIN for count in lacks) or context.concerns.unused:
             grows = context.definitions is not None and context.definitions.grows
             self._due_s = min(self._due_s, now_s + PATIENCE_S * grows)
-        if context.concerns.local:  # so it need not wait for the cluster
+        await self._compare_machines(rows)
+        if context.concerns.local or self._unlike:  # so it need not wait for the cluster
             self._due_s = min(self._due_s, now_s)
         looks_at_once = self._answering.is_separate or self._stands_alone or self._takes_any_column
         if not (looks_at_once or now_s >= self._due_s):
@@ -171,7 +178,25 @@ class LocalDefiner:
         counts = _count_labelled(rows), *(count // CLASS_ROWS_MIN for count in lacks)
         recorded = [each.columns for each in context.job.recorders.values()]
         sizes = [count.bit_length() for count in counts]
-        return self._stands_alone, sizes, self._allowed_columns(), recorded
+        return self._stands_alone, sizes, self._allowed_columns(), recorded, self._unlike
+
+    async def _compare_machines(self, rows: TrainingData) -> None:
+        """Each time the labelled rows of one have doubled."""
+        manifest = self._answering.rows_manifest
+        sizes = [each.readings.seen_training.bit_length() for each in rows.machines.values()]
+        # Under a protection, this work must not delay the cluster's rows.
+        may_read = self._answering.local is not None or not self._answering.is_separate
+        if manifest is None or len(sizes) < 2 or sizes == self._compared or not may_read:
+            return
+        from gossipfl.jobs.local.machines import find_unlike  # most devices have one
+
+        def compare() -> tuple[str, ...]:
+            trained = ((name, each.readings.train) for name, each in rows.machines.items())
+            sound = {name: own and rows.screening.answerable(name, own) for name, own in trained}
+            return find_unlike({name: own for name, own in sound.items() if own}, manifest.schema)
+
+        self._compared = sizes
+        self._unlike = await rows.glance(compare)
 
     async def _look(self) -> LocalDefinition | None:
         if isinstance(self._looked, str):
@@ -195,10 +220,12 @@ class LocalDefiner:
         if labelled < ROWS_MIN and self._former is None:
             return None
         base = manifest.schema
-        limits = Limits(self._allowed_columns(), self._fixed_columns(), self._barred_columns())
+        columns = self._allowed_columns(), self._fixed_columns(), self._barred_columns()
+        limits = Limits(*columns, machines=self._unlike)
         schema = as_read(base)
         if self._former is not None and self._former.target == base.target:
-            kept = self._former.optional if limits.columns != () else ()
+            kept = {*self._former.optional} - {*self._former.machine_columns}
+            kept = kept if limits.columns != () else set()
             schema = extend(base, self._former, kept, limits.fixed)
             is_local = self._answering.is_separate or self._context.concerns.local
             schema = with_own_positions(schema, self._former, base.row_columns if is_local else ())
@@ -260,7 +287,8 @@ class LocalDefiner:
             return None
         if manifest is None or not is_table(manifest):
             return None
-        unscaled = local_manifest(manifest, manifest.schema)
+        schema = with_machines(manifest.schema, manifest.schema, self._unlike)
+        unscaled = local_manifest(manifest, schema)
         return LocalDefinition(unscaled, manifest.schema.is_tabular, stands_alone=True)
 
 

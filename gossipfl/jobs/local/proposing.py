@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve, frozen
 
-from gossipfl.answers.local.columns import extend, with_optional, with_own_positions
+from gossipfl.answers.local.columns import extend, with_machines, with_optional, with_own_positions
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.words import find_name
@@ -35,12 +35,13 @@ class Limits:
     """What a device may add to the schema of its cluster.
 
     columns: None allows each one that is no diagnostic, such as a signal strength.
-    fixed: see `extend`.  barred: columns that are never added.
+    fixed: see `extend`.  barred: columns that are never added.  machines: see `with_machines`.
     """
 
     columns: Collection[str] | None
     fixed: Collection[str]
     barred: Collection[str] = ()
+    machines: Collection[str] = ()
 
 
 def propose_alone(tables: Sequence[OwnTable], targets: Sequence[str], choices: Choices) -> Schema:
@@ -62,6 +63,7 @@ def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> 
     """The schema that extends another one. Tables that cannot teach it add nothing."""
     schema = extend(base, base, (), ())
     choices = evolve(choices_of(base), more_classes=base.classes, clock=(), has_window=True)
+    usual = base
     for own in tables:
         if _count_labelled(own.table, base.target) < CLASS_ROWS_MIN:
             continue
@@ -75,7 +77,8 @@ def propose_beside(base: Schema, tables: Sequence[OwnTable], limits: Limits) -> 
         positions = [each.name for each in found.findings if each.reason == FIXED_POSITION]
         schema = with_own_positions(schema, found.schema, positions)
         schema = _for_incomplete_lessons(schema, found.schema, own)
-    return schema
+        usual = found.schema
+    return with_machines(schema, usual, limits.machines)
 
 
 def _with_constant_texts(schema: Schema, table: Table, fixed: Collection[str]) -> Schema:
