@@ -11,7 +11,6 @@ from numpy.typing import NDArray
 from gossipfl.api.data import Data, find_data
 from gossipfl.api.keywords import ReadOptions
 from gossipfl.common.options import keywords_in_errors, read_options
-from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.preprocessing.arrays import Arrays, raw_readings
@@ -142,6 +141,6 @@ def _cells(column: Column) -> NDArray[Any]:
         # A NumPy text takes as much memory as the longest one of its array.
         is_long = max(map(len, column.words), default=0) > TEXT_MAX
         return np.array([*column.words, ""], object if is_long else str)[column.values]
-    if column.kind == "times" and not has_no_dates(column.values):
+    if column.has_dates:
         return np.where(column.missing, np.nan, column.values * MS).astype("datetime64[ms]")
-    return column.numbers() if column.offset else column.values
+    return column.numbers() if column.offset else column.in_seconds().values

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from gossipfl.data.cells.numbers import FLOAT32_MAX, NumberParser, find_decimal, find_offset
 from gossipfl.data.cells.units import conversion, unit_of_name
+from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import Names
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.known_format import NOTHING_KNOWN, Converted, Doubt, KnownFormat
@@ -27,10 +28,12 @@ RENAMED: Final = "if columns were renamed, join them with"
 class Column:
     """One column.
 
-    kind: "numbers"; "times", in seconds; or "words".
+    kind: "numbers"; "times", in seconds unless `count_s` says otherwise; or "words".
     values: numbers minus `offset`, NaN if missing. For words, indices into `words`, or -1.
     offset: subtracted from large numbers, whose differences float32 would lose.
     utc: whether times are in UTC, not in local time.
+    count_s: if times count from a start, the seconds of one count, or 0 if that is unknown. The
+        counts stay as they are written, because models and the keys of rows have them so.
     zone_s: the offset from UTC with which the last time was written, or 0.
     daily: whether times are times of day, and repeat on the next day.
     is_duration: whether times are durations such as 0:45:12, and not those of the rows.
@@ -53,6 +56,7 @@ class Column:
     words: tuple[str, ...] = ()
     offset: float = 0.0
     utc: bool = False
+    count_s: float | None = None
     zone_s: float = 0.0
     daily: bool = False
     is_duration: bool = False
@@ -79,6 +83,19 @@ class Column:
     def measured_in(self) -> str:
         """The unit of the numbers, also if only the name has it, or ""."""
         return self.unit or ("s" if self.kind == "times" else unit_of_name(self.name))
+
+    @property
+    def has_dates(self) -> bool:
+        return self.kind == "times" and self.count_s is None and not has_no_dates(self.values)
+
+    def in_seconds(self) -> Column:
+        """These times. Counts without a unit are taken for seconds."""
+        if not self.count_s or self.count_s == 1:
+            return self
+        # A product with 0.001 would miss whole seconds.
+        is_fine = self.count_s < 1
+        seconds = self.values / round(1 / self.count_s) if is_fine else self.values * self.count_s
+        return attrs.evolve(self, values=seconds, count_s=1.0)
 
     def take(self, rows: Rows | slice) -> Column:
         added = None if self.added is None else self.added[rows]

@@ -15,7 +15,6 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.cells.spreadsheets import as_text
-from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.table import Column, count_rows
 from gossipfl.learning.report import label_probabilities
 from gossipfl.tasks.details import DIGITS, Details
@@ -232,7 +231,7 @@ def _stamps(times: Column | None, rows: int) -> list[str | float | None]:
     missing = times.missing
     seconds = np.where(missing, 0.0, times.values)
     texts: list[Any] = seconds.tolist()
-    if times.daily or not has_no_dates(seconds):
+    if times.daily or times.has_dates:
         moments = np.datetime_as_string(np.round(seconds * 1000).astype("datetime64[ms]"))
         first = 11 if times.daily else 0
         end = "Z" if times.utc else ""

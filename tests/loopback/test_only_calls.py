@@ -191,3 +191,14 @@ def test_put_says_that_it_merges_the_rows_of_a_loop(tmp_path, monkeypatch):
         node.put({"outdoor": outdoor})
     with pytest.warns(UserWarning, match="become one row"):
         node.put({"outdoor": 9})
+
+
+@pytest.mark.parametrize("odd", ["7:30", 7.5, "off"])
+def test_a_time_of_day_is_learnt_and_one_odd_cell_spoils_no_lesson(tmp_path, odd):
+    hours = [*range(24)] * 4
+    rows = [{"time": odd}, *({"time": f"{hour}:15"} for hour in hours)]
+    with gossipfl.Node(tmp_path / "node", target="setpoint", interval_s=0.02, **OFFLINE) as node:
+        node.learn([17, *(21 if 7 <= hour < 22 else 17 for hour in hours)], readings=rows)
+        node.wait(150, timeout_s=DEADLINE_S)
+        answers = [node.ask({"time": text})["value"] for text in ("3:15", "19:15")]
+    assert answers == pytest.approx([17, 21], abs=1)

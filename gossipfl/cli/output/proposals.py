@@ -11,10 +11,9 @@ import numpy as np
 from rich.console import Console
 
 from gossipfl.cli.output.terminal import make_console, make_table
+from gossipfl.common.durations import SYMBOLS
 from gossipfl.common.listing import first_names
-from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.words import find_name
-from gossipfl.data.cleaning.pace import time_unit_s
 from gossipfl.data.cleaning.survey import Finding, survey, used_words
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.format import FileFormat
@@ -34,8 +33,7 @@ if TYPE_CHECKING:
 SHOWN_ROWS: Final = 3
 SHOWN_COLUMNS: Final = 300
 WIDTH_MAX: Final = 400
-# Counts since a start stay in the unit of their file, because stored schemas have steps in it.
-SHORT_UNITS: Final = {1e-3: "ms", 1e-6: "µs", 1e-9: "ns"}
+COUNT_UNITS: Final = {0.0: "s (assumed)", 1e-3: "ms", 1e-6: "µs", 1e-9: "ns", **dict(SYMBOLS)}
 LEFT_OUT: Final = "-"
 Rules = dict[str, ColumnRule]
 """Name of a column -> how it becomes inputs."""
@@ -256,11 +254,11 @@ def _cell(column: Column, row: int) -> str:
     cell = column.cell(row)
     if not isinstance(cell, float):
         return "-" if cell is None else cell
-    if column.kind != "times":
+    if not (column.has_dates or column.daily):
         return f"{cell:g}"
     date, clock = str(np.datetime64(int(cell), "s")).split("T")
-    if has_no_dates(column.values):
-        return clock if column.daily else f"{cell:g}"
+    if column.daily:
+        return clock
     return f"{date} {clock}{' UTC' if column.utc else ''}"
 
 
@@ -273,17 +271,16 @@ def _values(column: Column) -> str:
         return first_names(used_words(column), 6)
     low = float(present.min()) + column.offset
     high = float(present.max()) + column.offset
-    if column.kind == "times":
-        unit = SHORT_UNITS.get(time_unit_s(column))
-        if unit and not column.is_duration:
-            return f"{low:g} to {high:g} {unit}"
+    if column.has_dates:
         return _span(low, high) + (" UTC" if column.utc else "")
+    if column.kind == "times":
+        count_s = 1.0 if column.is_duration or column.count_s is None else column.count_s
+        unit = COUNT_UNITS.get(count_s, "s")
+        return f"{low:g} to {high:g} {unit}"
     return f"{low:g} to {high:g}{f' {column.unit}' if column.unit else ''}"
 
 
 def _span(low: float, high: float) -> str:
-    if has_no_dates(np.array([low, high])):  # seconds since a start, or times of day
-        return f"{low:g} to {high:g} s"
     days = [str(np.datetime64(int(seconds), "D")) for seconds in (low // 86_400, high // 86_400)]
     return " to ".join(dict.fromkeys(days))
 

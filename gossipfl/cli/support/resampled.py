@@ -62,8 +62,9 @@ def resample_file(
     with file_errors(path):
         timeline = order(without_sentinels(_load(path, step_s, named, given), given=given))
     table = timeline.table
-    times = timeline.times
-    if times is None or timeline.daily:
+    starts = timeline.times
+    times = timeline.elapsed if timeline.is_counted else starts
+    if times is None or starts is None or timeline.daily:
         raise DataError(f"{path}: resampling needs a column with dates and times")
     if unknown := [name for name in named if table.find(name) is None]:
         raise missing_columns(table, unknown, "name one of them in --kind")
@@ -73,7 +74,7 @@ def resample_file(
     sound = sound_rows(clock.seconds, np.ones(len(times), np.bool_), table.lines)
     notes = [note for note in table.notes if MADE_INTO not in note]  # of the rows in between
     notes += on_wrong_times(times[~sound], table.lines[~sound], utc=timeline.utc)
-    lengths = None if timeline.ends is None else (timeline.ends - times)[sound]
+    lengths = None if timeline.ends is None else (timeline.ends - starts)[sound]
     signals = {}
     for column in (each for each in table.columns if each.name in kinds):
         readings = _readings(column, kinds[column.name], stamps_end=timeline.stamps_end)
@@ -91,6 +92,8 @@ def resample_file(
         edges, shown = _calendar_edges(clock.take(sound), every, first_s, last_s)
     else:
         edges, shown = _edges(clock.take(sound), step_s, first_s, last_s)
+    if timeline.is_counted:
+        shown = [f"{edge:.15g}" for edge in edges.tolist()]
     columns = {}
     for name, (column, readings, signal) in signals.items():
         is_switch = np.isin(signal.values, (0, 1)).all() and switch_numbers(column) is not None

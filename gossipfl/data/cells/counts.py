@@ -8,7 +8,15 @@ from typing import Final
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.time_units import DAY_S
+from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.times import (
+    names_count,
+    names_date,
+    names_hour,
+    names_time,
+    names_uptime,
+    time_unit_s,
+)
 
 Seconds = NDArray[np.float64]
 ONE_WAY: Final = 0.9
@@ -23,31 +31,13 @@ _EPOCHS: Final = tuple((unit, 1e9 * unit, 4e9 * unit) for unit in (1.0, 1e3, 1e6
 _DAYS: Final = ((32_874, 65_380, 25_569), (726_834, 759_340, 719_529))
 # Upper limits of the clock's digits in 20250313, 2025031307, 202503130700 and 20250313070000.
 _BELOW_DATES: Final = (1, 100, 10_000, 1_000_000)
-_DATES: Final = {
-    *("date", "datenum", "datum", "datetime", "day", "fecha", "data", "dato", "jour", "tag"),
-    *("yyyymmdd", "yyyymmddhh", "yyyymmddhhmm", "aaaammjj", "aaaammjjhh", "jjjjmmtt"),
-}
-# Names of columns with times, including those that count seconds since a start.
-_NAMES: Final = {
-    *("time", "timestamp", "date", "datetime", "when", "ts", "epoch", "unix", "created", "since"),
-    *("recorded", "millis", "ms", "ticks", "elapsed", "uptime", "datum", "zeit", "uhrzeit"),
-    *("zeitstempel", "zeitpunkt", "tijd", "heure", "fecha", "hora", "hhmm", "datenum"),
-    *("tiempo", "tempo", "czas", "tid", "aika"),
-}
+# Seconds since 1970 from 1990 on. No counter since a start is that old.
+_CALENDAR_S: Final = 6.3e8, 4e9
 # Names of totals, which can be as large as seconds since 1970.
 _TOTALS: Final = {
     *("wh", "kwh", "mwh", "energy", "total", "count", "counter", "pulses", "bytes", "octets"),
     *("meter", "import", "export", "consumption", "verbrauch", "zähler", "zaehler"),
 }
-# t [s], t_ms, seconds. Only whole names, because "Fan (sec)" is a duration and T1 a temperature.
-_ELAPSED: Final = re.compile(r"t\s*[\[(/_]\s*[mµun]?s(?:ec)?\s*[\])]?|sec(?:ond)?s?")
-# Small numbers below these names are hours of a day, which `date_parts` adds to the date.
-_HOURS: Final = {"hora", "heure"}
-
-
-def names_times(name: str) -> bool:
-    """Whether a column's name has a word such as time or date."""
-    return bool(_words(name) & (_NAMES | _DATES))
 
 
 def are_times(name: str, values: Seconds) -> bool:
@@ -56,33 +46,33 @@ def are_times(name: str, values: Seconds) -> bool:
     Without a name and size of times since 1970, they rise almost always. They may fall where two
     exports were joined.
     """
-    words = _words(name)
-    if _ELAPSED.fullmatch(name.strip().casefold()):
-        words.add("time")
-    if words & _HOURS and _lies_within(values, 0, 26):
+    is_named = names_time(name)
+    is_date = names_date(name)
+    if names_hour(name) and _lies_within(values, 0, 26):  # `date_parts` adds these to the date
         return False
-    if not words & (_NAMES | _DATES) and not _lies_within(values, _EPOCHS[0][1], np.inf):
+    if names_count(name) and not is_named and _rise(values):
+        return True
+    if not (is_named or is_date or _lies_within(values, _EPOCHS[0][1], np.inf)):
         return False
     # Databases export one sensor after the other.
-    if words & _NAMES and len(values) > 1 and _since_1970(values) is not None:
+    if is_named and len(values) > 1 and _since_1970(values) is not None:
         return True
     steps = np.diff(values[np.isfinite(values)])
     steps = steps[steps != 0]
     if steps.size and max((steps > 0).mean(), (steps < 0).mean()) < ONE_WAY:
         return False
     # A single row shows no direction.
-    if steps.size and words & _NAMES:
+    if steps.size and is_named:
         return True
-    if not steps.size and len(values) > 1 and not words & (_NAMES | _DATES):
+    if not steps.size and len(values) > 1 and not (is_named or is_date):
         return False
-    dated = _spelled(values) is not None and bool(words & (_NAMES | _DATES))
+    dated = _spelled(values) is not None and (is_named or is_date)
     return dated or _since_1970(values) is not None
 
 
 def is_doubtful(name: str, values: Seconds) -> bool:
     """Whether only size and order suggest that numbers are times. Large totals have both."""
-    named = _words(name) & _NAMES or _ELAPSED.fullmatch(name.strip().casefold())
-    return not named and _spelled(values) is None
+    return not names_time(name) and _spelled(values) is None
 
 
 def pass_like(clock: Seconds | None, name: str, values: Seconds) -> bool:
@@ -92,6 +82,8 @@ def pass_like(clock: Seconds | None, name: str, values: Seconds) -> bool:
     """
     if clock is None:
         return not _words(name) & _TOTALS
+    if _since_1970(values) is None:  # see `names_count`
+        return False
     apart = to_seconds(name, values)[0] - clock
     apart = apart[np.isfinite(apart)]
     if not apart.size or np.median(np.abs(apart)) < NEAR_S:
@@ -100,31 +92,40 @@ def pass_like(clock: Seconds | None, name: str, values: Seconds) -> bool:
     return moved.size > 0 and bool(np.median(moved) < APART_S)
 
 
-def to_seconds(name: str, values: Seconds) -> tuple[Seconds, bool]:
-    """The numbers as seconds, with NaN for missing ones, and whether they are in UTC.
-
-    Without a known unit they count as seconds since some start.
-    """
+def to_seconds(name: str, values: Seconds) -> tuple[Seconds, bool, float | None]:
+    """`values`, `utc` and `count_s` of their `Column`. Missing ones are NaN."""
+    unit_s = time_unit_s(name)
     # 2025031307 is also a Unix time of 2034, but most Unix times have digits that are no valid
     # date.
-    seconds = _spelled(values)
-    if seconds is not None:
-        return seconds, False
-    unit = _usual_unit(values)
-    if unit is not None:
-        return values / unit, True
-    words = _words(name)
-    if words & {"min", "minute", "minutes"} and _lies_within(values, 1e9 / 60, 4e9 / 60):
-        return 60 * values, True
-    seconds = _clock_digits(values)
-    if seconds is not None:
-        return seconds, False
-    for low, high, start in _DAYS:
+    if not 0 < unit_s < 1 and (seconds := _spelled(values)) is not None:
+        return seconds, False, None
+    is_uptime = names_uptime(name)
+    per_s = _usual_unit(values)
+    # After 12 days, `millis` is as large as a Unix time in seconds.
+    if per_s is not None and not (is_uptime and 0 < unit_s * per_s < 0.5):
+        return values / per_s, True, None
+    if unit_s not in (0, 1) and not is_uptime and _lies_within(values * unit_s, *_CALENDAR_S):
+        return values * unit_s, True, None
+    if unit_s in (0, HOUR_S) and (seconds := _clock_digits(values)) is not None:
+        return seconds, False, None
+    for low, high, start in _DAYS if unit_s in (0, DAY_S) else ():
         # Seconds within a day can be as large, but have no such fractions.
         fine = np.abs(1000 * values - np.round(1000 * values)) > 1e-6
-        if _lies_within(values, low, high) and (words & _DATES or fine.mean() > 0.5):
-            return np.round((values - start) * DAY_S, 2), False
-    return values, False
+        if _lies_within(values, low, high) and (names_date(name) or fine.mean() > 0.5):
+            return np.round((values - start) * DAY_S, 2), False, None
+    # A clock counts from 0 until it is set.
+    if unit_s in (0, 1) and not is_uptime and _lies_within(values[values > 1e8], *_CALENDAR_S):
+        return values, False, None
+    if names_time(name):
+        return values, False, unit_s
+    # No stored key has these numbers. As written, large ones would pass for dates in a ledger.
+    return values * (unit_s or 1), False, float(unit_s > 0)
+
+
+def _rise(values: Seconds) -> bool:
+    """Whether nearly each number is above the last one. Even a temperature that climbs rests."""
+    steps = np.diff(values[np.isfinite(values)])
+    return bool(steps.size and (steps > 0).mean() >= ONE_WAY)
 
 
 def _words(name: str) -> set[str]:

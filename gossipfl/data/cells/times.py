@@ -13,7 +13,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Mask
-from gossipfl.common.time_units import DAY_S
+from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.times import time_unit_s
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import Parts, Span, are_stamps, find_fields, read_parts, zone_s
 from gossipfl.data.cells.text_array import CELLS_MIN, PADDING, ZERO, Bytes, TextArray, are_digits
@@ -119,6 +120,20 @@ def shown_order(cells: Sequence[str], seconds: Seconds) -> tuple[bool | None, st
 def is_open_clock(text: str) -> bool:
     """Whether a duration such as 35:52 can have hours and minutes, or minutes and seconds."""
     return _OPEN.fullmatch(text) is not None or not text.strip()
+
+
+def read_clock(text: str, unit: str = "") -> float | None:
+    """The number for a reading such as "7:30" or "7:30 pm", or None for other texts.
+
+    unit: of the number, by default hours. As in a file, "7:30" below minutes is 7.5 of them.
+    """
+    parts = read_parts(text) if ":" in text else None
+    if parts is None or parts.date is not None or parts.zone_s is not None:
+        return None
+    unit_s = time_unit_s(unit) if unit else HOUR_S
+    if unit == "min" and is_open_clock(text):
+        unit_s = HOUR_S
+    return parts.seconds / unit_s if unit_s else None
 
 
 def parse_uniform(cells: Sequence[str]) -> tuple[Seconds, bool] | None:

@@ -37,11 +37,14 @@ def are_daily(times: Times) -> bool:
     return bool(-np.inf < np.fmax.reduce(times, initial=-np.inf) <= DAY_S) and has_no_dates(times)
 
 
-def elapsed(times: Times, ends: Mask) -> Times:
+def elapsed(times: Times, ends: Mask, *, is_counted: bool = False) -> Times:
     """f64[n] seconds since some start, from mostly ascending times.
 
     ends: bool[n - 1], whether a row is the last one of its file.
+    is_counted: whether the times count from a start, and begin again with each.
     """
+    if is_counted:
+        return _with_days(times, ends | (times[1:] < times[:-1] / 2))
     return _with_days(times, ends) if has_no_dates(times) else _without_changes(times)
 
 

@@ -5,14 +5,13 @@ they only divide the rows into recordings, within which the order of the file co
 """
 
 import math
-import re
 from typing import Final
 
 import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.data.cells.wallclock import has_no_dates
+from gossipfl.common.vocabulary.times import SIGNAL_TIMES, time_unit_s
 from gossipfl.data.cleaning.timeline import filled
 from gossipfl.data.table import Column, Table
 
@@ -22,14 +21,8 @@ FAST_HZ: Final = 15.0
 PAUSE_ROWS: Final = 16
 # Rates that differ by less than this share count as equal. The clocks of sensors are no better.
 TOLERANCE: Final = 0.03
-# Columns that are times only in a fast signal. Elsewhere, t can be a temperature.
-COUNTS: Final = ("t", "micros", "nanos", "us", "µs", "ns", "X_Value")
-UNITS_S: Final = {
-    1.0: {"s", "sec", "secs", "second", "seconds"},
-    1e-3: {"ms", "msec", "millis", "milliseconds"},
-    1e-6: {"us", "μs", "usec", "micros", "microseconds"},  # casefold makes µ a Greek letter
-    1e-9: {"ns", "nanos", "nanoseconds"},
-}
+# The units that the times of a fast signal can have if their name states none.
+UNITS_S: Final = (1.0, 1e-3, 1e-6, 1e-9)
 
 
 @attrs.frozen(kw_only=True, eq=False)
@@ -77,7 +70,7 @@ class Pace:
 
 def find_counts(table: Table) -> Column | None:
     """A column of numbers that are the times of a fast signal, by its name and its order."""
-    for column in filter(None, map(table.find, COUNTS)):
+    for column in filter(None, map(table.find, SIGNAL_TIMES)):
         steps = np.diff(column.values[:10_000])
         if column.kind == "numbers" and (steps > 0).sum() > 20 * (steps < 0).sum():
             return column
@@ -120,7 +113,7 @@ def pace_of(clock: Column | None) -> Pace:
     counted = ~(is_pause | np.append(True, is_pause[:-1]))
     span = float(steps[counted].sum())
     count = int(rows[counted].sum())
-    unit_s = time_unit_s(clock)
+    unit_s = _unit_s(clock)
     is_row_number = not unit_s and span == count and (steps[counted] == 1).all()
     if span <= 0 or is_row_number:
         return Pace(starts=moved[is_pause])
@@ -133,17 +126,8 @@ def pace_of(clock: Column | None) -> Pace:
     )
 
 
-def time_unit_s(clock: Column) -> float:
+def _unit_s(clock: Column) -> float:
     """Seconds for each count of these times, or 0 if the file does not name the unit."""
-    is_time = clock.kind == "times"
-    if is_time and (clock.utc or clock.daily or _has_dates(clock)):
-        return 1.0
-    parted = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", clock.name)
-    words = set(re.split(r"[\W\d_]+", parted.casefold()))
-    return next((unit_s for unit_s, names in UNITS_S.items() if words & names), 0.0)
-
-
-def _has_dates(clock: Column) -> bool:
-    """Whether local times are those of 1990 to 2060. Counts since a start can be as large."""
-    first = clock.values[~clock.missing][:1]
-    return not has_no_dates(first) and 6.3e8 < first[0] < 2.9e9
+    if clock.kind != "times":
+        return time_unit_s(clock.name)
+    return 1.0 if clock.count_s is None else clock.count_s

@@ -1,6 +1,5 @@
 """Recognises the columns with the start and the end of the period that a row covers."""
 
-import re
 from collections.abc import Sequence
 from typing import Final
 
@@ -8,39 +7,12 @@ import numpy as np
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.time_units import DAY_S, HOUR_S
+from gossipfl.common.vocabulary.times import names_duration, names_end, names_start, time_unit_s
 from gossipfl.data.cells.wallclock import Times, are_daily, change_nights, usual_step
 from gossipfl.data.table import Column
 
-_BEFORE: Final = "(?:period|perioden|interval|intervall|time|date|dt|zeit|mess)?"
-_BEHIND: Final = "(?:time|timestamp|date|datetime|ts|utc|zeit|zeitpunkt|datum|tijd|tid)?"
-_START: Final = re.compile(
-    f"{_BEFORE}(?:start|starts|started|starting|begin|begins|beginning|from|since|von|ab|anfangs?"
-    f"|beginn|d[ée]but|inicio|desde|inizio|van|vanaf|fra|från|od){_BEHIND}"
-)
-_END: Final = re.compile(
-    f"{_BEFORE}(?:end|ends|ended|ending|stop|stopped|finish|finished|to|until|till?|through|bis"
-    f"|ende|fin|hasta|fine|tot|einde?|slutt?|do){_BEHIND}"
-)
-_DURATION: Final = re.compile("duration|dauer|ladedauer|dur[ée]e|duraci[oó]n|durata|duur")
-_UNITS_S: Final = {"hours?|hrs?|h": HOUR_S, "minutes?|mins?": 60.0, "seconds?|secs?|s": 1.0}
-_CAMEL: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 # Some exports name the last second or minute of a period: 00:00 to 00:14.
 LAST_UNITS_S: Final = (1.0, 60.0)
-
-
-def names_start(name: str) -> bool:
-    """Whether a column of times is named like "Interval start", "from" or "Startzeit"."""
-    return _has(_START, name) and not _has(_END, name)
-
-
-def names_end(name: str) -> bool:
-    """Whether a column of times is named like "period_end", "until" or "bis"."""
-    return _has(_END, name) and not _has(_START, name)
-
-
-def names_duration(name: str) -> bool:
-    """Whether a column is named like "Duration (hours)"."""
-    return _has(_DURATION, name)
 
 
 def ends_at_midnight(seconds: Times) -> bool:
@@ -55,9 +27,8 @@ def named_lengths(columns: Sequence[Column]) -> Times | None:
         return None
     for column in (c for c in columns if c.kind != "words" and names_duration(c.name)):
         written = "s" if column.kind == "times" else column.unit or column.name
-        for pattern, seconds in _UNITS_S.items():
-            if _has(re.compile(pattern), written):
-                return np.nan_to_num(column.numbers() * seconds).clip(1.0)
+        if unit_s := time_unit_s(written):
+            return np.nan_to_num(column.numbers() * unit_s).clip(1.0)
     return None
 
 
@@ -77,10 +48,6 @@ def are_sessions(starts: Times, ends: Times) -> bool:
     """Whether rows are events with time between them, such as the charges of a car."""
     is_joined = np.abs(starts[1:] - ends[:-1]) <= 0.1 * (ends - starts)[:-1]
     return bool(is_joined.size and is_joined.mean() < 0.5 and np.median(np.diff(starts)) > 0)
-
-
-def _has(pattern: re.Pattern[str], name: str) -> bool:
-    return any(map(pattern.fullmatch, re.split(r"[\W\d_]+", _CAMEL.sub(" ", name).casefold())))
 
 
 def starts_first(clocks: Sequence[Column]) -> list[Column]:

@@ -51,7 +51,8 @@ UNSET_S: Final = 10 * 365 * DAY_S
 class Timeline:
     """A sorted table.
 
-    times: f64[n] seconds as in the file, or None without times.
+    times: f64[n] seconds by the file's clock, or None without times.
+    is_counted: whether that clock counts from a start, and so has no dates.
     utc: whether times are in UTC, not in local time.
     daily: whether times are times of day, and repeat on the next day.
     starts: i64, first row of each stretch without a pause.
@@ -75,6 +76,7 @@ class Timeline:
     unpaced: tuple[Timeline, NDArray[np.bool_]] | None = None
     groups: NDArray[np.generic] | None = None
     speed: float = 1.0
+    is_counted: bool = False
 
     @property
     def identifies_rows(self) -> bool:
@@ -82,11 +84,18 @@ class Timeline:
         return self.times is not None and not self.daily
 
     @property
+    def written_times(self) -> Times | None:
+        """`times`, but a counter in the unit of its file. These identify rows in stored records."""
+        clock = _find_clock(self.table)[1] if self.is_counted else None
+        return self.times if clock is None or clock.missing.all() else filled(clock.values)
+
+    @property
     def elapsed(self) -> Times | None:
         """f64[n]: seconds since some start, ascending, without midnights and changes of clocks."""
         if self.times is None or self.utc or not len(self.times):
             return self.times
-        return np.maximum.accumulate(elapsed(self.times, _falling(self.table.lines)))
+        ends = _falling(self.table.lines)
+        return np.maximum.accumulate(elapsed(self.times, ends, is_counted=self.is_counted))
 
     def newest_s(self, zone: tzinfo | None) -> float | None:
         """Unix time of the newest row, or None if rows have no dates.
@@ -118,7 +127,7 @@ class Timeline:
 
     @property
     def _dates(self) -> Times | None:
-        times = None if self.daily else self.times
+        times = None if self.daily or self.is_counted else self.times
         return None if times is None or has_no_dates(times) else times
 
     def take(self, kept: NDArray[np.bool_]) -> Timeline:
@@ -178,7 +187,8 @@ def order_all(table: Table) -> tuple[Timeline, NDArray[np.int64]]:
         times = times[::-1]
         ends = ends[::-1]
         notes.append(f"newest row first: turned round, {by_column}")
-    passed = times if clock.utc else elapsed(times, ends)
+    is_counted = clock.count_s is not None
+    passed = times if clock.utc else elapsed(times, ends, is_counted=is_counted)
     in_order = not _falling(passed).any()
     if not in_order:
         by_time = np.argsort(passed, kind="stable")
@@ -205,9 +215,8 @@ def order_all(table: Table) -> tuple[Timeline, NDArray[np.int64]]:
     if places is not rows:
         table = table.take(rows)
     table = table.replaced(table.columns, *notes)
-    return Timeline(
-        table, times, clock.utc, starts, count, clock.daily, period_ends, is_end
-    ), places
+    timeline = Timeline(table, times, clock.utc, starts, count, clock.daily, period_ends, is_end)
+    return attrs.evolve(timeline, is_counted=is_counted), places
 
 
 def is_reversed(table: Table) -> bool:
@@ -288,7 +297,12 @@ def _are_midnights(times: NDArray[np.float64]) -> bool:
 
 
 def join_clock(table: Table) -> tuple[Table, Column | None]:
-    """The table and its column of times. Dates and times of day in several columns are combined."""
+    """The table and its times in seconds. A date and a time of day in two columns are combined."""
+    table, clock = _find_clock(table)
+    return table, None if clock is None else clock.in_seconds()
+
+
+def _find_clock(table: Table) -> tuple[Table, Column | None]:
     mended = tuple(map(_without_damage, table.columns))
     if any(new is not old for new, old in zip(mended, table.columns, strict=True)):
         table = table.replaced(mended)
@@ -306,7 +320,8 @@ def join_clock(table: Table) -> tuple[Table, Column | None]:
         date = dates[0]
         clock = hours[0].values if hours else clock_of(parts, date.values)
         times = filled(date.values) + clock
-        joined = attrs.evolve(date, values=times, daily=False, is_end=ends_at_midnight(clock))
+        is_end = ends_at_midnight(clock)
+        joined = attrs.evolve(date, values=times, count_s=None, daily=False, is_end=is_end)
         columns = [joined if column is date else column for column in table.columns]
         return table.replaced(columns), joined
     whole = dates_of(parts)

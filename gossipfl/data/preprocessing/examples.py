@@ -20,7 +20,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NAMES_MAX, KnownFormat, OtherStep
 from gossipfl.data.preprocessing.features import Features, find_columns
 from gossipfl.data.preprocessing.stretches import resampled
-from gossipfl.data.resampling.pace import main_step
+from gossipfl.data.resampling.pace import counted_as_learnt, main_step
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table, missing_columns
 from gossipfl.data.windows import Targets, Windowing
@@ -75,6 +75,7 @@ def without_sentinels(
         raise TooFewRows(f"{table.source}: no rows below the header; add at least one example")
     if schema is not None and schema.independent:
         table = without_rare_units(table)
+    table = table if schema is None else counted_as_learnt(table, schema)
     columns = with_units(table.columns, given)
     table = table.replaced(columns, *remembered(table.columns, columns, given))
     notes = []
@@ -114,8 +115,8 @@ def other_steps(timeline: Timeline, schema: Schema, first_row: int = 0) -> list[
     has_time = schema.windowing.length > 1 or schema.windowing.horizon or schema.increases
     if not (has_time or schema.grid or schema.kinds):
         return []
-    times = timeline.times
-    if not wanted or times is None or len(times) < first_row + 2:
+    times = timeline.elapsed if wanted else None
+    if times is None or len(times) < first_row + 2:
         return []
     own = main_step(times[first_row:])
     if not own or 1 / STEP_RATIO < own / wanted < STEP_RATIO:

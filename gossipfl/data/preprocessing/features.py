@@ -176,8 +176,7 @@ def _read_column(
         is_single = column.values.dtype == np.float32
         return Origin(rule, change, column.offset, is_single), column.values, doubts
     if rule.kind == "flag":  # its cluster can learn the other texts
-        numbers = _flag_values(column)[column.values]
-        numbers = np.where(np.isnan(numbers), column.numbers(), numbers)
+        numbers = _meant_numbers(column)
     else:
         numbers = _word_values(column, f"{source}, column {column.name!r}")
     return Origin(rule, change), numbers, doubts
@@ -354,15 +353,15 @@ def _adjacent(names: Sequence[str], columns: Sequence[Column | None]) -> Float32
     return base[: len(first.values)] if first is not None else None
 
 
-def _flag_values(column: Column) -> Float64Array:
-    """0, 1 or NaN for each word, and a last NaN for missing cells."""
-    return np.array([*(FLAGS.get(name_key(word), np.nan) for word in column.words), np.nan])
+def _meant_numbers(column: Column) -> Float64Array:
+    """f64[n]: on and off are 1 and 0, also among numbers. Other texts are NaN."""
+    meant = np.array([*(FLAGS.get(name_key(word), np.nan) for word in column.words), np.nan])
+    return np.where(np.isnan(meant[column.values]), column.numbers(), meant[column.values])
 
 
 def _word_values(column: Column, where: str) -> Float64Array:
-    """Numbers for words with a numerical meaning: on and off, or numbers among other texts."""
-    meant = _flag_values(column)
-    numbers = column.numbers() if np.isnan(meant[:-1]).all() else meant[column.values]
+    """The same, if most cells have a numerical meaning. Raises DataError."""
+    numbers = _meant_numbers(column)
     present = int((column.values >= 0).sum())
     if np.isnan(numbers).sum() - (len(numbers) - present) > present / 2:
         row = int(np.flatnonzero((column.values >= 0) & np.isnan(numbers))[0])

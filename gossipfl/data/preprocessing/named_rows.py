@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.common.local_time import local_time
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import scale_between, stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import SAME, change_to, with_units
@@ -115,7 +116,15 @@ def _in_unit(text: str, unit: str) -> float | str | None:
     return None if change is None else float(number * change[0] + change[1])
 
 
+def _with_clock(cell: float | str | None, unit: str) -> float | str | None:
+    number = read_clock(cell, unit) if isinstance(cell, str) else None
+    return cell if number is None else number
+
+
 def _column(name: str, cells: Sequence[float | str | None], rule: ColumnRule) -> Column:
+    if rule.kind == "number" and str in map(type, cells):
+        bare = unit_of_name(name) or rule.unit
+        cells = [_with_clock(cell, bare) for cell in cells]
     if rule.kind != "category" and not any(issubclass(kind, str) for kind in {*map(type, cells)}):
         return number_column(name, np.array(cells, np.float64))
     if rule.kind == "number" and (unit := unit_of_name(name)):

@@ -7,7 +7,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.data.cleaning.pace import COUNTS, Pace, find_counts, pace_of, rate_of
+from gossipfl.common.vocabulary.times import SIGNAL_TIMES
+from gossipfl.data.cleaning.pace import Pace, find_counts, pace_of, rate_of
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Doubt
@@ -24,7 +25,7 @@ SPEED_MAX: Final = 50.0
 
 def beside_signal(schema: Schema) -> tuple[str, ...]:
     """The columns that divide the rows of a fast signal, if a table has them."""
-    return (*schema.groups, *COUNTS) if schema.is_signal else ()
+    return (*schema.groups, *SIGNAL_TIMES) if schema.is_signal else ()
 
 
 def in_stretches(
@@ -55,7 +56,7 @@ def in_stretches(
     starts = np.unique(np.concatenate([[0], pace.starts, *map(changes, dividing)]))
     first = next(filter(None, map(table.find, groups)), None)
     timeline = Timeline(table, None, False, starts, groups=first.values if first else files)
-    if clock is not None and (clock.utc or (pace.unit_s == 1 and np.nanmin(clock.values) > 6e8)):
+    if clock is not None and (clock.utc or (clock.has_dates and np.nanmin(clock.values) > 6e8)):
         timeline = attrs.evolve(timeline, times=filled(clock.values), utc=clock.utc)
     return timeline, places, pace
 

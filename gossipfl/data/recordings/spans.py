@@ -10,6 +10,7 @@ from typing import Final
 import attrs
 
 from gossipfl.common.arrays import Float32Array
+from gossipfl.common.vocabulary.times import time_unit_s
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.recordings.recording import Recording
 from gossipfl.errors import DataError
@@ -17,12 +18,7 @@ from gossipfl.errors import DataError
 TRACK_BYTES_MAX: Final = 2**24
 _STARTS = {"onset", "start", "begin", "tmin"}
 _ENDS = {"offset", "end", "stop", "tmax", "duration"}
-# Words in the name of such a column -> seconds of its unit. 0 stands for rows.
-_UNITS: Final = {
-    **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), 1.0),
-    **dict.fromkeys(("ms", "millis", "milliseconds"), 1e-3),
-    **dict.fromkeys(("row", "rows", "sample", "samples", "index", "idx"), 0.0),
-}
+_ROWS: Final = {"row", "rows", "sample", "samples", "index", "idx"}
 
 
 @attrs.frozen
@@ -69,7 +65,7 @@ def spans_in(table: Path, rows: Sequence[tuple[int, dict[str, str]]]) -> list[Sp
     """
     if (bounds := _bounds(rows)) is None:
         return [None] * len(rows)
-    units = [_UNITS[x] for name in bounds for x in _words(name) if x in _UNITS] or [1.0]
+    units = [time_unit_s(x) for name in bounds for x in _words(name) if _is_unit(x)] or [1.0]
     unit_s = units[0]
     if len(set(units)) > 1:
         raise DataError(f"{table}: {' and '.join(bounds)[:80]} differ in their unit; use one")
@@ -114,7 +110,8 @@ def span_hints(files: Sequence[Sequence[Span]]) -> Iterator[str]:
 def _bounds(rows: Sequence[tuple[int, dict[str, str]]]) -> tuple[str, str] | None:
     """The columns with starts and ends. Without a header, a file must have several lines."""
     names = [*rows[0][1]] if rows else []
-    plain = {*_UNITS, "time", "event", "segment"}
+    plain = {word for name in names for word in _words(name) if _is_unit(word)}
+    plain |= {"time", "event", "segment"}
     starts, ends = (
         [x for x in names if len(own := _words(x) - plain) == 1 and own <= kind]
         for kind in (_STARTS, _ENDS)
@@ -127,6 +124,10 @@ def _bounds(rows: Sequence[tuple[int, dict[str, str]]]) -> tuple[str, str] | Non
         if timed and all(_time(row[a]) < _time(row.get(b, "")) for row in timed):
             return a, b
     return None
+
+
+def _is_unit(word: str) -> bool:
+    return word in _ROWS or time_unit_s(word) > 0
 
 
 def _words(name: str) -> set[str]:

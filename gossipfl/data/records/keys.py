@@ -29,6 +29,7 @@ from gossipfl.common.vocabulary.settings import (
     names_setting,
     names_settings,
 )
+from gossipfl.common.vocabulary.times import names_stamp, names_unix_time
 from gossipfl.data.cells.units import find_unit, unit_of_name
 from gossipfl.data.records.values import read_value
 
@@ -42,15 +43,6 @@ LOG: Final = "a log"
 UNIX_S_MIN: Final = 1e9
 _UNIX_S_MAX = 2.2e9
 _CLOCKS_APART_S = 86_400.0
-_TIME: Final = re.compile(
-    r"time ?stamp(?: \w+)?|time|ts|tst|date ?(?:time|utc)?|epoch|utc|unix ?time"
-    r"|last ?(?:seen|active)|(?:last ?)?(?:updated?|changed)|time ?zone|tz"
-)
-_TIME_IF_LARGE: Final = re.compile(
-    r"t|dt|tm|lc|ms|now"
-    r"|.*(?:time|stamp|\b(?:ts|at|date|epoch|utc|unix|seen|updated?|zeit"
-    r"|sun ?(?:rise|set)))(?: m?s)?"
-)
 _CLOCK: Final = (
     r"\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[AaPp][Mm])?(?: ?[A-Z]{1,4})?(?: ?[-+][\d:]+)?"
 )
@@ -96,7 +88,7 @@ def _why_no_reading(
     is_large = kind == "large"
     is_number = is_large or kind in ("number", "fraction")
     is_text = kind == "text"
-    if kind == "date" or _TIME.fullmatch(words) or (is_large and _TIME_IF_LARGE.fullmatch(words)):
+    if kind == "date" or names_stamp(last) or (is_large and names_unix_time(last)):
         return TIME
     is_sender = names_origin(last) if is_text else is_large and words == "to"
     is_tag = is_text and last.isdecimal() and before[-1:] == ["tags"]

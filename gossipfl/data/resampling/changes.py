@@ -100,7 +100,8 @@ def widen(
     how: the rows of a grid are made. None gives each row the latest readings.
     Raises DataError.
     """
-    times = _clock(table)
+    written = _clock(table)
+    times = written.in_seconds()
     series = _series(table, roles)
     keep = np.flatnonzero(~np.isnan(times.values) & (series.codes >= 0))
     order = keep[np.argsort(times.values[keep], kind="stable")]
@@ -141,8 +142,8 @@ def widen(
         summed = set(map(Names(series.names).find, totals))
         found = (_sensor(name, log, code, values) for code, name in enumerate(series.names))
         columns = [_latest(c, at, ticks, grid, is_total=c.name in summed) for c, at in found]
-    columns.insert(0, attrs.evolve(times, values=ticks))
     latest = np.clip(np.searchsorted(log.times, ticks, side="right") - 1, 0, None)
+    columns.insert(0, attrs.evolve(times, values=ticks) if grid else written.take(order[latest]))
     every = (
         "a row for each time" if grid is None else f"a row every {describe_exactly(grid.step_s)}"
     )
@@ -156,7 +157,7 @@ def needed_changes(table: Table, roles: Roles, from_s: float) -> NDArray[np.bool
 
     These are all later ones, and the last earlier one of each sensor.
     """
-    times = _clock(table).values
+    times = _clock(table).in_seconds().values
     codes = _series(table, roles).codes
     needed = np.asarray(times >= from_s)
     earlier = np.flatnonzero((times < from_s) & (codes >= 0))

@@ -8,7 +8,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.data.cells.wallclock import PAUSE_STEPS
+from gossipfl.data.cells.wallclock import PAUSE_STEPS, usual_step
 from gossipfl.data.cleaning.timeline import Timeline, find_starts, join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
@@ -25,6 +25,21 @@ def main_step(times: Float64Array) -> float:
     middle = float(due[np.searchsorted(covered, covered[-1] / 2)]) if due.size else 0.0
     near = due[(due > middle / LATE) & (due < middle * LATE)]
     return float(np.median(near)) if near.size else 0.0
+
+
+def counted_as_learnt(table: Table, schema: Schema) -> Table:
+    """Models of releases up to 0.12 took each count since a start for a second.
+
+    Their step shows it, except that of a forecast or a grid, which is a round number.
+    """
+    if not schema.step_s or schema.grid or not schema.has_readings_as_inputs:
+        return table
+    return table.replaced(
+        attrs.evolve(column, count_s=1.0)
+        if column.count_s and math.isclose(usual_step(column.values), schema.step_s, rel_tol=0.05)
+        else column
+        for column in table.columns
+    )
 
 
 def at_pace(

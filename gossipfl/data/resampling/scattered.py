@@ -103,9 +103,7 @@ def as_changes(table: Table, names: Collection[str] | None) -> Table:
     called = tuple(column.name for column in readings)
     time, name, state = HEADER
     columns = (
-        Column(
-            name=time, kind="times", values=clock.values[taken], utc=clock.utc, zone_s=clock.zone_s
-        ),
+        attrs.evolve(clock.take(taken), name=time),
         Column(name=name, kind="words", values=np.concatenate(series)[order], words=called),
         Column(name=state, kind="words", values=np.concatenate(codes)[order], words=tuple(words)),
     )

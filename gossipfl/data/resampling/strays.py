@@ -6,7 +6,7 @@ import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.data.cells.wallclock import longest_step
+from gossipfl.data.cells.wallclock import UNDATED_S, longest_step
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.table import count_rows
 
@@ -61,6 +61,12 @@ def on_wrong_times(seconds: Float64Array, lines: IndexArray, *, utc: bool) -> li
     return [Doubt(f"{count_rows(len(lines))} with a time far from the others left out, {example}")]
 
 
+def show_clock(seconds: float) -> str:
+    return str(np.datetime64(int(seconds), "s"))[11:-3]
+
+
 def show_time(seconds: float) -> str:
     """A date and a time of day, for messages."""
+    if 0 <= seconds < UNDATED_S:
+        return f"{seconds:.0f} s"
     return str(np.datetime64(int(seconds), "s"))[:-3].replace("T", " ")

@@ -12,14 +12,13 @@ of the last minutes. `jobs/calls/times.py` finds the first two when a lesson arr
 """
 
 import math
-import re
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.times import names_other_event
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.cells.wallclock import UNDATED_S
@@ -37,11 +36,6 @@ DOUBTFUL: Final = -1
 _NEVER_S: Final = 2.0**33
 # Longer texts are no dates, and must not fill the cache.
 _WRITTEN_MAX: Final = 100
-_OTHER_EVENT: Final = re.compile(
-    r"\b(?:best ?(?:before|by)|(?:use|sell) ?by|bbd|mhd|exp|due|deadline|valid (?:until|to|thru)"
-    r"|next|dob|born|built|sun ?(?:rise|set))\b|\b(?:expir|haltbar|warrant|birth|install|commission"
-    r"|calibrat|last (?:servic|maint|clean|repair|inspect))"
-)
 
 
 def lesson_time(lesson: Result, zone: ZoneInfo | None) -> float:
@@ -91,12 +85,7 @@ def _can_date(key: str, cell: object) -> bool:
         is_written = is_moment(cell) and why_no_reading(key, float(cell)) == TIME
     else:
         return False
-    return is_written and not _is_other_event(key)
-
-
-@lru_cache(maxsize=256)
-def _is_other_event(key: str) -> bool:
-    return _OTHER_EVENT.search(name_words(key)) is not None
+    return is_written and not names_other_event(key)
 
 
 @lru_cache(maxsize=256)

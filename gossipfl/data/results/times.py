@@ -42,7 +42,7 @@ def read_times(table: Table, written: Table, log: LogClock, given: FileFormat) -
     others = [column for column in table.columns if column.kind != "times"]
     table = table.replaced([*columns, *others])
     _, clock = join_clock(table)
-    if clock is None or clock.daily or has_no_dates(clock.values):
+    if clock is None or not clock.has_dates:
         raise DataError("results need a column with their dates and times")
     if clock.open_date:
         raise DataError(

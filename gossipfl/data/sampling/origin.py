@@ -168,7 +168,7 @@ def arrival_of(
     """Examples with their origin.  fresh: default: all rows."""
     timeline = examples.timeline
     table = timeline.table
-    times = timeline.times if timeline.identifies_rows else None
+    times = timeline.written_times if timeline.identifies_rows else None
     origin = Origin(
         ends=examples.rows,
         windowing=windowing.scaled(timeline.speed),
@@ -176,7 +176,7 @@ def arrival_of(
         keys=None if times is None else unique_keys(row_keys(table, times)),
         fresh=np.ones(len(table), np.bool_) if fresh is None else fresh,
         start=start,
-        times=None if timeline.daily else timeline.times,
+        times=times,
         utc=timeline.utc,
     )
     return Arrival(examples.dataset, origin)

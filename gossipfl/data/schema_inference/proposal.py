@@ -265,7 +265,7 @@ class Proposer:
             recipe = []  # plain numbers need none, and a recipe would change how gaps are filled
         if choices.clock and timeline.times is None:
             raise DataError(f"{table.source}: no column of times for --clock; leave it out")
-        has_step = (self.windowing != WHOLE_ROWS or choices.increases) and not (grid or classes)
+        has_step = (self.windowing != WHOLE_ROWS or choices.increases) and not grid
         return Schema(
             columns=(*rules, *(f"time of {period}" for period in choices.clock)),
             target=targets or NO_TARGET,
@@ -400,7 +400,10 @@ class Proposer:
             rows = make_features(timeline, schema, self.given).values
             return schema.windowing.cut_at(rows, firsts[spread_over(len(firsts))])
 
-        return with_extractor(schema, self.choices.front_end, sample)
+        # Features show the class of a long window at any pace.
+        unpaced = attrs.evolve(schema, step_s=0.0) if schema.classes else schema
+        found = with_extractor(unpaced, self.choices.front_end, sample)
+        return attrs.evolve(found, step_s=schema.step_s)
 
     def _with_names(self, table: Table) -> Table:
         """The table with the cluster's names. The user's names get their spelling."""

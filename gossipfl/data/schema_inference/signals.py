@@ -9,6 +9,7 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.common.vocabulary.senders import names_recording
 from gossipfl.common.vocabulary.signals import names_signal
+from gossipfl.common.vocabulary.times import SERIES_STEPS
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cleaning.identifiers import has_identifiers
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -30,7 +31,6 @@ SERIES_MIN: Final = 20
 SERIES_ROWS: Final = range(8, 1025)
 # Rows of the pieces in which oscillation is measured.
 PIECE: Final = 512
-_STEPS: Final = ("time", "t", "step", "timestep", "sample", "measurement_number")
 
 
 @attrs.frozen(kw_only=True)
@@ -102,7 +102,7 @@ def _find_series(
     if label is None or not ids or not (label.kind == "words" or is_numbered(label)):
         return None
     clock = join_clock(table)[1]
-    times = clock or next(filter(None, map(table.find, _STEPS)), None)
+    times = clock or next(filter(None, map(table.find, SERIES_STEPS)), None)
     if times is None or (pace_of(clock).is_slow and not rate_hz):
         return None
     starts = np.flatnonzero(np.diff(times.values, prepend=np.inf) < 0)

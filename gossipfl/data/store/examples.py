@@ -28,6 +28,7 @@ from gossipfl.data.readers.sample import most_rows
 from gossipfl.data.readers.text.appended import size_of_lines
 from gossipfl.data.recipe import Grid
 from gossipfl.data.resampling.changes import Roles, find_roles, needed_changes, widen
+from gossipfl.data.resampling.pace import counted_as_learnt
 from gossipfl.data.resampling.scattered import as_changes, needs_changes
 from gossipfl.data.results.late_lines import fold_late_lines
 from gossipfl.data.sampling.origin import Arrival, Rewrite, arrival_of
@@ -290,6 +291,7 @@ class GrowingFile:
     def _taken(self, rows: Rows) -> Rows:
         """Note what the rows show, and give scattered readings a row each."""
         self.format = self.format.after(rows.table.known)
+        rows = attrs.evolve(rows, table=counted_as_learnt(rows.table, self._schema))
         if rows.is_log:
             rows = attrs.evolve(rows, table=as_changes(rows.table, self._selection.names))
         if rows.is_start and len(rows.table):

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 from zoneinfo import ZoneInfo
 
 from gossipfl.common.listing import first_names
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.words import Names, find_name, is_missing
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX
@@ -119,6 +120,8 @@ def all_readings(
 def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
     """The row with texts such as "68 °F" as the numbers that the model has read in them."""
     texts = [key for key, cell in row.items() if type(cell) is str and _DIGIT.search(cell)]
+    # The next model can have another unit for a time of day.
+    texts = [key for key in texts if read_clock(str(row[key])) is None]
     if not texts:
         return row
     inputs = read_inputs()[-1]

@@ -10,6 +10,7 @@ import numpy as np
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import scale_between, stated_unit
 from gossipfl.data.cells.words import FLAGS, Names, is_missing
 from gossipfl.data.format import FileFormat
@@ -78,7 +79,8 @@ def _number_in(text: str, lane: _Lane) -> float | str:
     except ValueError:
         if lane.rule.kind == "flag":
             return FLAGS.get(name_key(text), text)
-        return _read_written(text, lane)
+        clock = read_clock(text, lane.unit)
+        return _read_written(text, lane) if clock is None else clock
 
 
 def _read_written(text: str, lane: _Lane) -> float:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Final, NamedTuple
 
+from gossipfl.common.time_units import HOUR_S
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.results.lesson_time import NO_DATE
 from gossipfl.data.results.matching import Key, Result
@@ -16,6 +17,8 @@ from gossipfl.sources.lessons.results.store import NAMELESS
 APART_S: Final = 1e-5
 # The newest requests with one id that get its result.
 LOT_MAX: Final = 100
+# After this long without a request, an id is another lot, as with numbers that begin anew each day.
+LOT_PAUSE_S: Final = 12 * HOUR_S
 # In files of release 0.8, this marks an id that was asked with different readings.
 _AMBIGUOUS: Final[tuple[Row, ...]] = ({},)
 Lot = list[Result]
@@ -43,7 +46,7 @@ class Reuse(NamedTuple):
 class WaitingIds:
     """Each request is a `Result` without values. Beyond the limits, the oldest are forgotten.
 
-    The requests with one id form a lot, until its result comes or the node is restarted. That
+    The requests with one id form a lot, until its result comes, a long pause, or a restart. That
     result can still be corrected.
 
     earlier_s: requests up to this time are from before the node's start. Times never go back.
@@ -89,9 +92,9 @@ class WaitingIds:
         return self._lots.get(name) is None
 
     def add(self, name: str, asked: Asked, learnt: Learnt) -> Reuse | None:
-        """Once an id is learnt, or the node was restarted, it can get a new meaning."""
+        """Once an id is learnt, or after a pause or a restart, it can get a new meaning."""
         lot = self._waiting.get(name, [])
-        if lot and lot[0].lot_s > self.earlier_s:
+        if lot and lot[0].lot_s > self.earlier_s and not _is_after_pause(asked, lot[-1]):
             if _find_equal(lot, asked.rows) is None:
                 self._put(self._make_request(asked)._replace(id=name, until_s=lot[0].lot_s))
             return None
@@ -233,6 +236,12 @@ class WaitingIds:
         if request.key in self._saved:
             self._saved.remove(request.key)
             self._ended.append(request.key)
+
+
+def _is_after_pause(asked: Asked, last: Result) -> bool:
+    if asked.time_s and last.time_s:
+        return asked.time_s - last.time_s > LOT_PAUSE_S
+    return asked.now_s - last.since_s > LOT_PAUSE_S
 
 
 def _as_request(lesson: Result) -> Result:

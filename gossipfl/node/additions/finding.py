@@ -13,11 +13,12 @@ from gossipfl.cluster.offer import NAME_MAX
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.opaque_texts import find_text
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.sparse import typical_columns
 from gossipfl.data.cleaning.survey import TOTAL, survey
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.labels import label_key, labels_of
+from gossipfl.data.preprocessing.labels import label_key, label_text, labels_of
 from gossipfl.data.preprocessing.switches import has_levels, state_of
 from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN, ColumnRule
 from gossipfl.data.resampling.inference import is_numbered
@@ -185,6 +186,8 @@ def _count_unknown(column: Column, rule: ColumnRule) -> dict[str, tuple[str, int
         return {}
     counts = _count_texts(column).items()
     known = {*map(label_key, rule.values)}
+    clocks = (read_clock(text) for text in rule.values)  # lessons have them as numbers
+    known |= {label_key(label_text(clock)) for clock in clocks if clock is not None}
     known |= {key for key, (text, _) in counts if find_text(text, rule.values) >= 0}
     return {key: own for key, own in counts if key not in known and state_of(key, rule) < 0}
 

@@ -15,6 +15,7 @@ from gossipfl.common.files import read_present, write_private
 from gossipfl.common.limits import LESSONS_MIN
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.content import is_plain
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.quality.sizes import widened
 from gossipfl.data.readers.typed.lists import ListRows
@@ -194,10 +195,11 @@ class LessonModels:
         )
         disclosed = tuple((name, name) for name, _ in config.columns if find_name(name, headings))
         columns = {heading: [row.get(heading) for row in rows] for heading in headings}
+        hours = tuple((name, "h") for name in _find_clocks(lessons) if name in headings)
         newest_s = max((lesson.given_s for lesson in lessons), default=0.0)
         data = InMemory.of(ListRows(SOURCE, columns, newest_s))
         try:
-            sample = NodeConfig(data=data, columns=disclosed, decimal=".")
+            sample = NodeConfig(data=data, columns=disclosed, decimal=".", unit=hours)
             (made,) = with_models(
                 self._definitions.joined.cluster, [Task(options)], sample, classes
             )
@@ -209,6 +211,12 @@ class LessonModels:
             raise TooFewRows(str(error)) from None
         assert isinstance(made.manifest, Manifest)
         return made.manifest if len(lessons) >= KNOTS_LESSONS else _with_even_knots(made.manifest)
+
+
+def _find_clocks(lessons: Sequence[Result]) -> list[str]:
+    """Readings such as "7:30". Their inputs get a unit, because a file has them in seconds."""
+    cells = (pair for lesson in lessons for pair in lesson.readings[-1].items())
+    return sorted({key for key, cell in cells if isinstance(cell, str) and read_clock(cell)})
 
 
 def _usual_label(lessons: Sequence[Result]) -> Cell:

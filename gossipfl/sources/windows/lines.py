@@ -12,6 +12,7 @@ from typing import Final, cast
 import numpy as np
 
 from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.common.vocabulary.times import names_line_counter
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import Names
 from gossipfl.data.format import FileFormat
@@ -20,7 +21,7 @@ from gossipfl.data.preprocessing.labels import label_key
 from gossipfl.data.recordings.units import Change, stream_changes
 from gossipfl.data.recordings.windows import SAMPLE_MAX, window_shape
 from gossipfl.data.records.lines.framing import LINE_BYTES_MAX
-from gossipfl.data.records.lines.samples import CUT, SampleLines, is_counter
+from gossipfl.data.records.lines.samples import CUT, SampleLines
 from gossipfl.data.schema import Schema
 from gossipfl.sources.windows.pcm import Block, Gap
 
@@ -226,7 +227,7 @@ class LineDecoder:
         channels = [names.index(own) for name in self._wanted if (own := find(name))]
         others = {name: at for at, name in enumerate(names) if at not in channels and name != "-"}
         label = others.pop(find(self._target) or find("label") or "", None)
-        counters = [at for name, at in others.items() if is_counter(name)]
+        counters = [at for name, at in others.items() if names_line_counter(name)]
         if not channels:  # with other names than the model's, the order counts
             channels = [at for at in others.values() if at not in counters]
         if len(channels) != self._channels:

@@ -15,7 +15,7 @@ from gossipfl.data.cleaning.timeline import in_given_order, join_clock, order_al
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import CHECK_UNIT
 from gossipfl.data.preprocessing.inputs import Inputs
-from gossipfl.data.resampling.pace import StreamPace
+from gossipfl.data.resampling.pace import StreamPace, counted_as_learnt
 from gossipfl.data.streaming.stream import stream_rows
 from gossipfl.data.table import Column, Table, count_rows, joined
 from gossipfl.errors import StateError
@@ -209,6 +209,9 @@ def score_stream(
     for number, (arrived, *_) in enumerate(rows):
         if not number and scores_readings(schema):
             note(f"not each row gets a line: {_why(model)}")
+        if recent and any(column.count_s for column in arrived.columns):
+            pair = joined(stream.name, [recent[-1], arrived])  # one row shows no step
+            arrived = counted_as_learnt(pair, schema).take(slice(1, None))
         if (row := pace.take(arrived)) is None:
             both = in_given_order(joined(stream.name, [recent[-1], arrived]))
             between = rows_between(both, np.array([True, False]), schema, given, scale)

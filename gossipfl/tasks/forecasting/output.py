@@ -1,6 +1,7 @@
 """Writes multi-step forecasts as CSV or JSON lines."""
 
 import json
+from calendar import timegm
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -31,13 +32,16 @@ DIGITS: Final = 4
 TOO_FEW: Final = "too few readings to compare forecasts with; three weeks are enough"
 
 
-def write_forecast(place: TextIO, found: Forecast, name: str, *, as_json: bool) -> None:
+def write_forecast(
+    place: TextIO, found: Forecast, name: str, *, as_json: bool, is_counted: bool = False
+) -> None:
     """name: of the column that is forecast. It replaces "value", unless it is another heading."""
     header = HEADER if name in HEADER else (HEADER[0], name, *HEADER[2:])
     rows = []
     for step, time in found.steps:
         numbers = (found.values[step], found.low[step], found.high[step])
-        rows.append((_written(time, found), *map(rounded, numbers)))
+        written = timegm(time.timetuple()) if is_counted else _written(time, found)
+        rows.append((written, *map(rounded, numbers)))
     if as_json:
         place.writelines(f"{json.dumps(dict(zip(header, row, strict=True)))}\n" for row in rows)
     else:
@@ -63,7 +67,7 @@ def forecast_notes(found: Forecast, series: Series, schema: Schema, now_s: float
         )
     for _, first in found.steps[:1]:
         days = int((now_s - first.timestamp()) // DAY_S)
-        if days > 0:
+        if days > 0 and not series.is_counted:
             yield (
                 f"the readings end at {_written(first, found)}, {count_of(days, 'day')} "
                 "ago, so the forecast begins then, and not now"
@@ -106,4 +110,10 @@ class ForecastPrinter(Printer):
         found = forecast(self.model, series, self.output.level, given)
         for note in forecast_notes(found, series, self.schema, self.output.now_s):
             self.output.note(note)
-        write_forecast(self.output.file, found, self.schema.target[0], as_json=self.output.as_json)
+        write_forecast(
+            self.output.file,
+            found,
+            self.schema.target[0],
+            as_json=self.output.as_json,
+            is_counted=series.is_counted,
+        )

@@ -56,7 +56,8 @@ def timeline_series(timeline: Timeline, schema: Schema, given: FileFormat) -> Se
     clock = Clock.of(times, given.zone, utc=timeline.utc)
     series = make_series(timeline, clock, target, known, schema.step_s, schema.idle)
     rows = series.rows if places is None else places[series.rows]
-    return attrs.evolve(series, rows=rows, notes=(*features.notes, *series.notes))
+    notes = (*features.notes, *series.notes)
+    return attrs.evolve(series, rows=rows, notes=notes, is_counted=timeline.is_counted)
 
 
 def _known(features: Features, timeline: Timeline, schema: Schema) -> Iterator[Readings]:

@@ -17,7 +17,7 @@ from gossipfl.data.known_format import Doubt
 from gossipfl.data.resampling.clock import Clock, follows_sun
 from gossipfl.data.resampling.readings import JITTER, Readings, on_shared_times, on_time
 from gossipfl.data.resampling.signal import Signal
-from gossipfl.data.resampling.strays import on_wrong_times, show_time, sound_rows
+from gossipfl.data.resampling.strays import on_wrong_times, show_clock, show_time, sound_rows
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.tasks.forecasting.series import Series
 
@@ -215,7 +215,7 @@ def _describe_hours(name: str, hours: Mask, step_s: float) -> str:
     """What to do about times of the day without readings."""
     start = int(np.argmax(hours & ~np.roll(hours, 1)))
     end = start + int(np.argmin(np.roll(hours, -start)))
-    times = (show_time(slot * step_s)[11:] for slot in (start, end))
+    times = (show_clock(slot * step_s) for slot in (start, end))
     return (
         f"{name} has no readings from {' to '.join(times)} on most days; if it is 0 then, train "
         f"with --fill {quote(f'{name}=0')}, and otherwise record these hours too"
@@ -242,7 +242,7 @@ def _on_possible_ends(local: Float64Array) -> list[str]:
         return []
     return [
         Doubt(
-            f"the times run from {show_time(step_s)[11:]} to midnight, but are taken for the "
+            f"the times run from {show_clock(step_s)} to midnight, but are taken for the "
             "starts of periods; if they are their ends, name their column `end`"
         )
     ]

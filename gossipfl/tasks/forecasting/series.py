@@ -32,7 +32,7 @@ class Series:
     rows: i64[n], the row of the table after which each slot is complete.
     utc: whether the file has times in UTC.
     standard_s: if slots ignore summer time, as the sun does, the seconds they are ahead of UTC.
-    notes: on what was repaired.
+    notes: on what was repaired.  is_counted: whether its times count from a start.
     """
 
     first: int
@@ -43,6 +43,7 @@ class Series:
     utc: bool = False
     standard_s: float | None = None
     notes: tuple[str, ...] = ()
+    is_counted: bool = False
 
     def __len__(self) -> int:
         return len(self.values)

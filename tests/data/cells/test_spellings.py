@@ -112,7 +112,7 @@ def test_times_can_lack_a_date(cell):
 
 
 def test_numbers_like_2025030323_are_dates_with_an_hour():
-    seconds, is_utc = to_seconds("MESS_DATUM", np.array([2025030323.0, 2025030400.0]))
+    seconds, is_utc, _ = to_seconds("MESS_DATUM", np.array([2025030323.0, 2025030400.0]))
     assert (seconds.tolist(), is_utc) == ([1741042800, 1741046400], False)
     assert to_seconds("time", np.array([2025030323.0, 2025030399.0]))[1]
 

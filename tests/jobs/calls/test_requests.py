@@ -180,3 +180,23 @@ def test_numbers_that_a_table_has_as_texts_lose_their_offset_too():
     table = table_of([{"hours": "1000000.25"}, {"hours": 1_000_002.0}], {"hours": RULES["hours"]})
     schema = Schema(columns=["hours"], recipe=[RULES["hours"]], target="power")
     assert ExampleBuilder(schema).inputs(table, PLAIN, None).values.tolist() == [[0.25], [2]]
+
+
+@pytest.mark.parametrize(("pause_s", "rows"), [(3600, 2), (86_400, 1)])
+@pytest.mark.parametrize("is_stated", [False, True])
+def test_an_id_collects_no_rows_across_a_long_pause(pause_s, rows, is_stated):
+    waiting = WaitingIds((), LotIndex())
+    for flow, time_s in (1.0, 2e9), (2.0, 2e9 + pause_s):
+        asked = Asked([{"flow": flow}], time_s)
+        waiting.add("7", asked._replace(now_s=2e9, time_s=time_s) if is_stated else asked, {})
+    assert len(waiting.find("7", {})) == rows
+
+
+@pytest.mark.parametrize(
+    ("text", "unit", "number"),
+    [("7:30", "", 7.5), ("7:30 PM", "h", 19.5), ("7:30", "s", 27_000), ("7:30", "min", 7.5)],
+)
+def test_a_time_of_day_is_a_number_in_the_unit_of_its_input(text, unit, number):
+    schema = Schema(columns=["time"], recipe=[ColumnRule(unit=unit)], target="power")
+    assert read({"time": text}, schema).inputs == [number]
+    assert table_of([{"time": text}], schema.named_rules).columns[0].values == [number]

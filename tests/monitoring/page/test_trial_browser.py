@@ -51,6 +51,14 @@ async def see(tab, selector, text):
     await tab.wait(f"document.querySelector('{selector}').textContent.includes('{text}')")
 
 
+async def test_a_number_field_takes_a_time_of_day():
+    lessons = []
+    async with trying(lessons) as tab:
+        await teach(tab, flow="19:15", leak="1")
+        await see(tab, "#teach", "Stored")
+        assert lessons[-1]["readings"] == {"flow": "19:15"}
+
+
 async def test_a_typed_number_is_read_as_meant_or_refused_and_can_be_withdrawn():
     lessons = []
     async with trying(lessons) as tab:

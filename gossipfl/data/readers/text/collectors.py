@@ -201,8 +201,8 @@ class Counts:
     ) -> Column:
         counts = np.concatenate(self.blocks) if self.blocks else np.empty(0)
         counts[~np.isfinite(counts)] = math.nan
-        seconds, utc = to_seconds(name, counts)
-        return Column(name=name, kind="times", values=seconds, utc=utc)
+        values, utc, count_s = to_seconds(name, counts)
+        return Column(name=name, kind="times", values=values, utc=utc, count_s=count_s)
 
 
 @define(eq=False)

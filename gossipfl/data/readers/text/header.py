@@ -12,6 +12,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.common.vocabulary.times import names_date, names_seconds, names_time
 from gossipfl.data.cells.content import (
     Content,
     column_content,
@@ -21,7 +22,6 @@ from gossipfl.data.cells.content import (
     is_row_below,
     sample_cells,
 )
-from gossipfl.data.cells.counts import names_times
 from gossipfl.data.cells.numbers import Decimal
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cells.units import find_unit
@@ -154,7 +154,8 @@ def _without_comments(lines: Sequence[str]) -> list[str]:
 def _has_clear_header(layout: Layout, wanted: Collection[str]) -> bool:
     """Whether a line above readings has names, and not just their units."""
     clocks = [x for x, held in zip(layout.names, layout.holds, strict=False) if held == "time"]
-    is_named = any(map(names_times, clocks)) or _matches(layout.names, wanted) > 0
+    is_named = any(names_time(name) or names_date(name) for name in clocks)
+    is_named |= _matches(layout.names, wanted) > 0
     return layout.header > 0 and is_named and any(layout.holds)
 
 
@@ -481,7 +482,7 @@ class _Finder:
                 len(good),
                 -head.lines,
                 self.underlined.get(self.rows[head.place].line) == self.width > 1,
-                head.place > 1 and holds[:1] == ["number"] and _is_time(head.names[0]),
+                head.place > 1 and holds[:1] == ["number"] and names_seconds(head.names[0]),
                 -head.place,
             )
 
@@ -626,11 +627,6 @@ class _Finder:
             f"like a reading; {remedy}put a first line "
             f"{f'such as {header}' if header else f'with {self.width} names'}"
         )
-
-
-def _is_time(name: str) -> bool:
-    """Oscilloscopes begin the names with this, below settings that are just as wide."""
-    return without_unit(name).strip().lower() in ("time", "second", "seconds")
 
 
 def _with_time_unit(head: _Head, top: Sequence[_Head]) -> _Head:

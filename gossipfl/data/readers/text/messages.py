@@ -12,6 +12,7 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.vocabulary.diagnostics import names_diagnostic
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.common.vocabulary.quantities import quantities_in
+from gossipfl.common.vocabulary.times import MESSAGE_TIMES
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.words import Names
@@ -31,7 +32,6 @@ _ABOUT_DEVICES: Final = re.compile(
     r"^\$|^zigbee2mqtt/bridge/|^tasmota/discovery/"
     r"|/(?:LWT|INFO\d|availability|online|announce|debug|config)$"
 )
-_TIMES: Final = ("tst", "time", "timestamp", "ts", "datetime", "date")
 _PAYLOADS: Final = ("payload", "message", "value")
 _SEPARATORS: Final = ",;\t|"
 _DATED: Final = re.compile(
@@ -180,7 +180,7 @@ def _envelope(line: str) -> Message | None:
 
 
 def _of_fields(fields: dict[str, Any], payloads: Sequence[str] = _PAYLOADS) -> Message | None:
-    time = next((fields[name] for name in _TIMES if name in fields), None)
+    time = next((fields[name] for name in MESSAGE_TIMES if name in fields), None)
     payload = next((name for name in payloads if name in fields), None)
     topic = fields.get("topic")
     if not time or payload is None or not topic or not isinstance(topic, str):

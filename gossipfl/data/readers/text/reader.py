@@ -9,12 +9,12 @@ from typing import Final
 import attrs
 
 from gossipfl.common.arrays import IndexArray
+from gossipfl.common.vocabulary.times import names_duration
 from gossipfl.data.cells.numbers import OTHER_MARK, could_group, is_grouped, unsure_mark
 from gossipfl.data.cells.words import Names, distinct_names
 from gossipfl.data.cleaning.date_parts import part_names
 from gossipfl.data.cleaning.identifiers import are_codes
 from gossipfl.data.cleaning.measures import remembered, with_units
-from gossipfl.data.cleaning.periods import names_duration
 from gossipfl.data.cleaning.recent import most_recent
 from gossipfl.data.cleaning.wide import is_wide
 from gossipfl.data.format import PLAIN, FileFormat

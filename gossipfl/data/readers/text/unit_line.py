@@ -7,6 +7,7 @@ from typing import Final
 
 import attrs
 
+from gossipfl.common.vocabulary.times import names_clock
 from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.units import stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names, clean_text
@@ -20,7 +21,7 @@ _STATISTICS: Final = frozenset({"max", "avg", "mean", "smp", "tot", "std"})
 _PHASES: Final = frozenset("ABC")
 # What can stand above the times in a line of units. "Horizontal Units" begins a setting instead.
 _FIRST_CELL: Final = re.compile(
-    r"\W*(?:units?|einheit(?:en)?|date|time|timestamp|datum|zeit|utc|ts|.*(?:yy|jj|hh).*)?\W*",
+    r"\W*(?:units?|einheit(?:en)?|utc|.*(?:yy|jj|hh).*)?\W*",
     re.IGNORECASE,
 )
 
@@ -40,10 +41,14 @@ def units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
     return units if any(units) else ()
 
 
+def _is_above_times(cell: str) -> bool:
+    return bool(_FIRST_CELL.fullmatch(cell)) or names_clock(cell.strip("[]() "))
+
+
 def clear_units_in(cells: Cells, names: Sequence[str]) -> tuple[str, ...]:
     """The same for a line that can as well be a title, or name channels. Most cells are units."""
     units = units_in(cells, names)
-    if not units or not (units[0] or _FIRST_CELL.fullmatch(cells[0][:40])):
+    if not units or not (units[0] or _is_above_times(cells[0][:40])):
         return ()
     texts = [cell.strip() for cell in cells[1:] if cell.strip(" -")]
     are_phases = len({*texts}) > 1 and _PHASES.issuperset(texts)

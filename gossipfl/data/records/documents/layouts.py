@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from gossipfl.common.vocabulary.times import names_sample_time
 from gossipfl.common.vocabulary.validity import means_unread, names_air
 from gossipfl.data.cells.units import find_unit, quantity_of
 from gossipfl.data.records.keys import TIME, why_no_reading
@@ -32,9 +33,6 @@ _FLAGS: Final = _VALID | _ERRORS | {"quality", "Quality"}
 _NAMES: Final = ("dsnames", "names", "columns", "keys", "labels", "fields", "headers")
 _LISTS: Final = ("values", "data", "rows")
 _SHORT_TIME_KEYS: Final = "t", "dt", "1"
-_SAMPLE_TIME: Final = re.compile(
-    r"(?i)(?:sampl|measur|collect|observ|taken)[a-z]{0,6}[ _-]?(?:at|time|timestamp|ts|date)?"
-)
 # An ISO time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds.
 _MOMENT: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d.*|1\d{9}(?:\d{3}){0,3}(?:\.\d+)?")
 
@@ -123,7 +121,7 @@ def time_key(record: dict[str, Any]) -> str | None:
 @lru_cache(maxsize=64)
 def sample_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
     """Those such as `measured_at`, which say when a sample was taken, not when it was sent."""
-    return tuple(filter(_SAMPLE_TIME.fullmatch, keys))
+    return tuple(filter(names_sample_time, keys))
 
 
 def is_moment(value: object) -> bool:

@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.common.vocabulary.times import can_head_times
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.cells.words import distinct_names
-from gossipfl.data.records.lines.logs import MOMENT, names_time
+from gossipfl.data.records.lines.logs import MOMENT
 from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.values import NUMBER, Field, NotUnderstood, is_unit, parse_value
 
@@ -179,13 +180,9 @@ def _aligned(
     if len(cells) > len(names):
         cells = [cell for cell in cells if not MOMENT.fullmatch(cell)]
     lacking = len(names) - len(cells)
-    if had_time and lacking > 0 and all(map(_can_name_time, names[:lacking])):
+    if had_time and lacking > 0 and all(map(can_head_times, names[:lacking])):
         names = names[lacking:]
     return list(zip(names, cells, strict=True)) if len(names) == len(cells) else None
-
-
-def _can_name_time(name: str) -> bool:
-    return name in ("", "t", "T", "-") or names_time(name) or bool(re.search("(?i)time|date", name))
 
 
 def _field(name: str, cell: str, decimal: str) -> Field:

@@ -1,10 +1,8 @@
 """Removes what loggers write before a line, and recognises the messages of a booting board."""
 
 import re
-from functools import lru_cache
 from typing import Final, NamedTuple
 
-from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.boot_lines import is_boot_line
 from gossipfl.data.records.lines.values import NotUnderstood
 
@@ -42,10 +40,6 @@ _BOOT: Final = re.compile(
     r"|ESP-ROM|SPIWP|Saved PC|Build:|Backtrace|Guru Med|Core +\d+ +(?:panic|register)"
     r"|MicroPython v|(?i:\[?(?:error|warning|warn)\]?[: ] *[^\W\d]+ )"
 )
-_TIME_NAMES: Final = re.compile(
-    r"(?:(?:unix|utc|local|date|epoch|elapsed) ?)?(?:time ?(?:stamp)?|date|ts|epoch|millis|micros)"
-    r"(?: (?:m?s|us|utc))?|t m?s|ms|ticks|elapsed|unix|datum|(?:uhr)?zeit|created(?: at)?"
-)
 
 
 class Stripped(NamedTuple):
@@ -81,8 +75,3 @@ def is_board_message(line: str) -> bool:
 def leading_time(line: str) -> str:
     time = _TIME.match(line)
     return (time and time[1]) or ""
-
-
-@lru_cache(1024)
-def names_time(name: str) -> bool:
-    return bool(_TIME_NAMES.fullmatch(name_words(name)))

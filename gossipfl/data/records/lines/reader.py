@@ -11,6 +11,7 @@ from typing import Final
 from gossipfl.common.addresses import Address
 from gossipfl.common.vocabulary.ids import names_greeting
 from gossipfl.common.vocabulary.long_tables import key_of_quantity
+from gossipfl.common.vocabulary.times import names_clock
 from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
 from gossipfl.data.records.documents.loading import INVALID, TOO_DEEP, load_json
 from gossipfl.data.records.keys import unit_of_key, why_no_reading
@@ -25,7 +26,7 @@ from gossipfl.data.records.lines.framing import (
 )
 from gossipfl.data.records.lines.influx import INTEGER, split_protocol
 from gossipfl.data.records.lines.instruments import VICTRON_UNITS, parse_instrument
-from gossipfl.data.records.lines.logs import EPOCH, names_time, strip_prefixes
+from gossipfl.data.records.lines.logs import EPOCH, strip_prefixes
 from gossipfl.data.records.lines.names import NAMES_MAX, Names, Senders
 from gossipfl.data.records.lines.pairs import (
     headed,
@@ -421,7 +422,7 @@ class LineReader:
 def _is_time(field: Field) -> bool:
     if field.name in ("t", "column1") and isinstance(field.value, float):
         return bool(re.fullmatch(EPOCH, f"{field.value:.0f}"))
-    return names_time(field.name)
+    return names_clock(field.name)
 
 
 def _with_number(field: Field) -> Field:

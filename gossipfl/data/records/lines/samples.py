@@ -8,8 +8,8 @@ from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple
 
-from gossipfl.common.vocabulary.names import name_key, without_unit
 from gossipfl.common.vocabulary.signals import names_axis, names_sampling_rate
+from gossipfl.common.vocabulary.times import names_line_counter
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import distinct_names
 from gossipfl.data.records.documents.leaves import joined
@@ -20,8 +20,6 @@ from gossipfl.data.records.lines.values import NotUnderstood
 from gossipfl.data.windows import RATE_MAX_HZ
 from gossipfl.errors import DataError
 
-# Names of values that rise evenly from line to line, and so show that lines are lost.
-COUNTERS: Final = ("t", "time", "timestamp", "ms", "us", "millis", "micros", "n", "count", "seq")
 MESSAGE_BYTES_MAX: Final = 2**20
 # Stands for the lost beginning of a line.
 CUT: Final = b"\xff"
@@ -105,13 +103,9 @@ def advise_sender(fault: str) -> str:
     return "Send less in each." if fault.startswith("are longer") else ""
 
 
-def is_counter(name: str) -> bool:
-    return name_key(without_unit(name)) in COUNTERS
-
-
 def kept_places(names: Sequence[str]) -> list[int]:
     """The places of the values that are neither skipped nor counters."""
-    return [at for at, name in enumerate(names) if name != "-" and not is_counter(name)]
+    return [at for at, name in enumerate(names) if name != "-" and not names_line_counter(name)]
 
 
 def split_line(line: str) -> Values:
@@ -209,7 +203,9 @@ def _read_message(message: object) -> Values:
     # acc.x and acc.y are x and y, and samples.t is a counter.
     parts = [name.rpartition(".") for name in columns]
     is_short = len({each[0] for each in parts}) == 1
-    lasts = [last if is_short or is_counter(last) else f"{a}{b}{last}" for a, b, last in parts]
+    lasts = [
+        last if is_short or names_line_counter(last) else f"{a}{b}{last}" for a, b, last in parts
+    ]
     names = tuple(f"column{name}" if name.isdigit() else name for name in lasts)
     rows = [[*row] for row in zip(*columns.values(), strict=True)]
     if "label" in vectors and "label" not in names:

@@ -5,6 +5,8 @@ import { button, fold, html } from "./elements.js";
 const DECIMAL = /^[-+]?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i;
 // In 1,500 the comma can also separate thousands.
 const AMBIGUOUS = /^[-+]?[1-9]\d{0,2},\d{3}$/;
+// The node reads a time of day, such as 7:30, as a number.
+const CLOCK = /^\d\d?:\d\d(:\d\d)?( ?[ap]m)?$/i;
 // Characters of a name or a text that the node accepts.
 const TEXT_MAX = 128;
 
@@ -26,6 +28,7 @@ function readField(field) {
 }
 
 function isNumber({ dataset: { kind }, value }) {
+  if (CLOCK.test(value.trim())) return false;
   return kind === "number" || (kind === "text" && DECIMAL.test(value.trim()));
 }
 

@@ -75,7 +75,8 @@ class Cells:
 
 def times_of(timeline: Timeline) -> Float64Array:
     """f64[n]: seconds as in the file, or NaN."""
-    return np.full(len(timeline.table), np.nan) if timeline.times is None else timeline.times
+    times = timeline.written_times
+    return np.full(len(timeline.table), np.nan) if times is None else times
 
 
 def cells_of_table(timeline: Timeline, disclosed: Collection[str]) -> list[Cells]:

@@ -13,6 +13,7 @@ import numpy as np
 
 from gossipfl.common.vocabulary.ids import names_row_number
 from gossipfl.common.vocabulary.names import name_key, without_unit
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import suggested_unit, unit_of_name
 from gossipfl.data.cells.words import find_name, is_missing
 from gossipfl.data.cleaning.measures import change_to, with_units
@@ -46,6 +47,7 @@ class _Lane(NamedTuple):
     shift: float
     codes: Sequence[float]
     labels: dict[str, str]
+    reads_clocks: bool = True
 
     def convert(self, cell: Cell) -> Cell:
         if isinstance(cell, str):
@@ -55,7 +57,9 @@ class _Lane(NamedTuple):
         try:
             number = float(cell)  # type: ignore[arg-type]
         except ValueError, TypeError:
-            return cell
+            can_be_clock = self.reads_clocks and isinstance(cell, str)
+            clock = read_clock(str(cell), unit_of_name(self.heading)) if can_be_clock else None
+            return cell if clock is None else clock
         is_valid = math.isfinite(number) and number not in self.codes
         return number * self.factor + self.shift if is_valid else None
 
@@ -64,8 +68,14 @@ class LessonRows:
     """A column has the unit of its given heading, or else that of its first lesson."""
 
     def __init__(
-        self, today: FileFormat, targets: Sequence[str], headings: Iterable[str] = ()
+        self,
+        today: FileFormat,
+        targets: Sequence[str],
+        headings: Iterable[str] = (),
+        texts: Container[str] = (),
     ) -> None:
+        """texts: the headings of categories, in which "7:30" is no number."""
+        self._texts = texts
         self._today = today
         self._targets = targets
         headings = [*headings]
@@ -111,6 +121,7 @@ class LessonRows:
         self._twins |= twins
         given, written = format_of_values(lesson, self._today, self._targets)
         targets = [self._lane(key, given, dict(given.labels)) for key in written]
+        targets = [lane and lane._replace(reads_clocks=False) for lane in targets]
         given = format_of_readings(lesson, self._today)
         lanes = self._lanes.setdefault(given, {})
         for key in lesson.readings[-1]:
@@ -134,7 +145,8 @@ class LessonRows:
             (factor, shift), _ = change_to(column, heading, "", given, SOURCE)
         except DataError:  # it is of another quantity
             return None
-        return _Lane(heading, factor, shift, given.codes([key]).get(key, ()), labels)
+        codes = given.codes([key]).get(key, ())
+        return _Lane(heading, factor, shift, codes, labels, heading not in self._texts)
 
 
 @lru_cache(maxsize=COLUMNS_MAX)

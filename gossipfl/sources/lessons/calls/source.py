@@ -49,7 +49,8 @@ class CallSource(Source):
         self.follow_format(config.format)
         inputs = own_inputs(schema, self.format).items()
         self._headings = [heading_of(name, rule.unit) for name, rule in inputs]
-        self._rows = LessonRows(self.own_format, schema.target, self._headings)
+        texts = [name for name, rule in inputs if rule.values]
+        self._rows = LessonRows(self.own_format, schema.target, self._headings, texts)
         self._copied: set[float] = set()  # the times of lessons
         self._span: tuple[float, float] | None = None  # of these
 
