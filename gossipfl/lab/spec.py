@@ -14,6 +14,7 @@ from gossipfl.common.options import POSITIVE, SHARE, Within, part
 from gossipfl.common.toml import setting
 from gossipfl.config import FORMAT_KEYS
 from gossipfl.errors import OptionError
+from gossipfl.lab.notes import note_remarks
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.protocol.wire.groups import SIZE_MAX, SIZE_MIN
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
@@ -104,7 +105,6 @@ class PartitionSpec:
     def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> "Manifest":
         """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError."""
         from gossipfl.exports.model_files import read_model_file
-        from gossipfl.lab.studies.devices import note_remarks
         from gossipfl.tasks.manifests import continued_manifest, make_manifest
 
         like = self.source

@@ -24,6 +24,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.model_files import read_model_file
+from gossipfl.lab.notes import note_once, note_remarks
 from gossipfl.lab.simulation.baselines.aggregation import Aggregation, AnyRule, make_merge
 from gossipfl.lab.simulation.baselines.fedavg import FedAvg
 from gossipfl.lab.simulation.churn import Churn, OnOff
@@ -36,13 +37,7 @@ from gossipfl.lab.simulation.private import units_of_device
 from gossipfl.lab.simulation.scenario import Scenario
 from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
-from gossipfl.lab.studies.devices import (
-    holdout_of,
-    manifest_of_devices,
-    note_once,
-    note_remarks,
-    notes_on_rows,
-)
+from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
 from gossipfl.protocol.compression.plugin import check_own_codec

@@ -1,17 +1,14 @@
 """The manifest and the rows of a cluster whose nodes are real devices."""
 
-import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import lru_cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import attrs
 
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.listing import escaped, first_names
+from gossipfl.common.listing import first_names
 from gossipfl.common.systems.links import show_file
 from gossipfl.data.datasets.devices import DeviceRows, device_files, labelled_files, largest_device
 from gossipfl.data.format import FileFormat
@@ -25,20 +22,6 @@ from gossipfl.tasks.manifests import DEFAULT_CLUSTER, Show, make_manifest
 from gossipfl.tasks.registry import chosen_task
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from gossipfl.tasks.task import Task
-
-if TYPE_CHECKING:
-    from gossipfl.data.schema_inference.proposal import Proposal
-    from gossipfl.data.schema_inference.recordings import FolderProposal
-
-
-@lru_cache(maxsize=8)  # all runs of a command have the same few kinds of notes
-def note_once(file: str | Path, *notes: str) -> None:
-    for note in notes:
-        print(f"note: {escaped(note)}", file=sys.stderr)
-
-
-def note_remarks(source: object, proposal: "Proposal | FolderProposal") -> None:
-    note_once(str(source), *proposal.remarks)
 
 
 def notes_on_rows(devices: Sequence[DeviceRows]) -> Iterator[str]:
