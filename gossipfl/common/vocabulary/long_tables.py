@@ -3,6 +3,7 @@
 The first key that a record has counts, and names a stored column. So each layout keeps its order.
 """
 
+import re
 from collections.abc import Collection
 from typing import Final, Literal
 
@@ -29,6 +30,11 @@ _VALUES: Final = {
 # Headings of a laboratory's export. A test or an analysis can also be a method.
 names_quantity: Final = is_only("parameter|analyte|property")
 may_name_quantity: Final = is_only("parameter|analyte|property|analysis|test|quantity|component")
+
+
+def names_value(key: str) -> bool:
+    """Whether a key of an object has its only value, whatever the other keys are."""
+    return bool(re.fullmatch(r"(?i)(?:(?:measurement|sensor|tag|point|data)_?)?value|val", key))
 
 
 def key_of_quantity(keys: Collection[str], layout: Layout) -> str | None:

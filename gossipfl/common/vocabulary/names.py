@@ -58,19 +58,9 @@ def name_words(name: str) -> str:
     return " ".join(re.findall(r"[^\W_]+", name_key(_CAMEL.sub(" ", without_unit(name)))))
 
 
-def word_set(name: str) -> frozenset[str]:
-    """The words of a name without their digits: "Temp1_max" has "temp" and "max"."""
-    return frozenset(re.findall(r"[^\W\d]+", name_words(name)))
-
-
 def all_words(name: str) -> str:
     """The same with the words in brackets, and without digits: "Meter2 (ID)" becomes "meter id"."""
     return name_words(re.sub(r"[\d\[(]|(?<=[a-zà-ÿ])(?=[A-Z])", " ", name))
-
-
-def any_word(pattern: str) -> re.Pattern[str]:
-    """Finds one of these words, or beginnings of words, in the result of `name_words`."""
-    return re.compile(rf"\b(?:{pattern})\b")
 
 
 def has_word(pattern: str, split: Callable[[str], str] = name_words) -> Question:

@@ -33,3 +33,15 @@ LABEL_COLUMNS: Final = (
     "event_label",
 )
 names_classes: Final = is_bare(rf"(?:{_CLASSES}|category|target)s?(?: ?(?:name|id))?")
+# Keys that name what they detect. `contact` can be 1 for closed or for open.
+_OF_KEYS: Final = {
+    **dict.fromkeys(("leak", "water_leak", "flood"), "moisture"),
+    **dict.fromkeys(("open", "window_open", "door_open"), "opening"),
+    **{key: key for key in ("occupancy", "presence", "motion", "smoke", "vibration", "tamper")},
+    **{"gas": "gas", "carbon_monoxide": "carbon_monoxide", "battery_low": "battery"},
+}
+
+
+def sense_of_name(name: str) -> str:
+    """The sense that the last part of a switch's name shows, or ""."""
+    return _OF_KEYS.get(name.rpartition(".")[2].lower(), "")

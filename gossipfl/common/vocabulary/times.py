@@ -8,7 +8,13 @@ from functools import lru_cache
 from typing import Final
 
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.common.vocabulary.names import CACHED_NAMES, name_key, name_words, without_unit
+from gossipfl.common.vocabulary.names import (
+    CACHED_NAMES,
+    has_word,
+    name_key,
+    name_words,
+    without_unit,
+)
 
 _UNITS_S: Final = {
     word: unit_s
@@ -29,6 +35,10 @@ _TIMES: Final = {
     *("recorded", "millis", "ms", "ticks", "elapsed", "uptime", "datum", "zeit", "uhrzeit"),
     *("zeitstempel", "zeitpunkt", "tijd", "heure", "fecha", "hora", "hhmm", "datenum"),
     *("tiempo", "tempo", "czas", "tid", "aika"),
+}
+_TOTALS: Final = {
+    *("wh", "kwh", "mwh", "energy", "total", "count", "counter", "pulses", "bytes", "octets"),
+    *("meter", "import", "export", "consumption", "verbrauch", "zähler", "zaehler"),
 }
 _DATES: Final = {
     *("date", "datenum", "datum", "datetime", "day", "fecha", "data", "dato", "jour", "tag"),
@@ -75,10 +85,20 @@ SIGNAL_TIMES: Final = ("t", "micros", "nanos", "us", "µs", "ns", "X_Value")
 SERIES_STEPS: Final = ("time", "t", "step", "timestep", "sample", "measurement_number")
 # Keys of the time in a record of a message, the best first.
 MESSAGE_TIMES: Final = ("tst", "time", "timestamp", "ts", "datetime", "date")
+# Words of the columns with the bounds of a label in a recording, and of bounds that count rows.
+SPAN_STARTS: Final = {"onset", "start", "begin", "tmin"}
+SPAN_ENDS: Final = {"offset", "end", "stop", "tmax", "duration"}
+SPAN_ROWS: Final = {"row", "rows", "sample", "samples", "index", "idx"}
+
+# In a laboratory's export: when a sample was taken, and what has happened to it afterwards.
+names_sampling: Final = has_word(r"(?:sampl|collect|taken|drawn|probe|entnahme)\w*")
+names_later_step: Final = has_word(
+    r"(?:report|receiv|analy|approv|releas|tested|enter|complet|export|eingang)\w*|end|until|to"
+)
 
 
 def _words(name: str) -> set[str]:
-    """Unlike `word_set`, with the unit. Parting `runTime` would change which inputs models get."""
+    """With the unit. Parting `runTime` would change which inputs models get."""
     return set(re.findall(r"[^\W\d_]+", name.casefold()))
 
 
@@ -110,6 +130,11 @@ def names_uptime(name: str) -> bool:
     """Whether times count from a start, and not from 1970."""
     words = _parted_words(name)
     return bool(words & _UPTIMES) and not words & {"unix", "epoch"}
+
+
+def names_no_time(name: str) -> bool:
+    """Whether it is a total, which can be as large as the seconds since 1970."""
+    return bool(_words(name) & _TOTALS)
 
 
 def names_date(name: str) -> bool:

@@ -2,7 +2,6 @@
 20250313.
 """
 
-import re
 from typing import Final
 
 import numpy as np
@@ -13,6 +12,7 @@ from gossipfl.common.vocabulary.times import (
     names_count,
     names_date,
     names_hour,
+    names_no_time,
     names_time,
     names_uptime,
     time_unit_s,
@@ -33,11 +33,6 @@ _DAYS: Final = ((32_874, 65_380, 25_569), (726_834, 759_340, 719_529))
 _BELOW_DATES: Final = (1, 100, 10_000, 1_000_000)
 # Seconds since 1970 from 1990 on. No counter since a start is that old.
 _CALENDAR_S: Final = 6.3e8, 4e9
-# Names of totals, which can be as large as seconds since 1970.
-_TOTALS: Final = {
-    *("wh", "kwh", "mwh", "energy", "total", "count", "counter", "pulses", "bytes", "octets"),
-    *("meter", "import", "export", "consumption", "verbrauch", "zähler", "zaehler"),
-}
 
 
 def are_times(name: str, values: Seconds) -> bool:
@@ -81,7 +76,7 @@ def pass_like(clock: Seconds | None, name: str, values: Seconds) -> bool:
     clock: f64[n] seconds, with NaN for missing ones. Without it, the name decides.
     """
     if clock is None:
-        return not _words(name) & _TOTALS
+        return not names_no_time(name)
     if _since_1970(values) is None:  # see `names_count`
         return False
     apart = to_seconds(name, values)[0] - clock
@@ -126,10 +121,6 @@ def _rise(values: Seconds) -> bool:
     """Whether nearly each number is above the last one. Even a temperature that climbs rests."""
     steps = np.diff(values[np.isfinite(values)])
     return bool(steps.size and (steps > 0).mean() >= ONE_WAY)
-
-
-def _words(name: str) -> set[str]:
-    return set(re.split(r"[\W\d_]+", name.casefold()))
 
 
 def _lies_within(values: Seconds, low: float, high: float) -> bool:

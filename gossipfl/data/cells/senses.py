@@ -31,23 +31,11 @@ _WORDS: Final = {
     "safety": ("safe", "unsafe"),
     "update": ("up-to-date", "available"),
 }
-# Keys that name what they detect. `contact` can be 1 for closed or for open.
-_OF_KEYS: Final = {
-    **dict.fromkeys(("leak", "water_leak", "flood"), "moisture"),
-    **dict.fromkeys(("open", "window_open", "door_open"), "opening"),
-    **{key: key for key in ("occupancy", "presence", "motion", "smoke", "vibration", "tamper")},
-    **{"gas": "gas", "carbon_monoxide": "carbon_monoxide", "battery_low": "battery"},
-}
 
 
 def sense_of_class(device_class: str, *, is_inverse: bool = False) -> str:
     """The sense of a binary sensor, or "" for an unknown device class."""
     return INVERSE * is_inverse + device_class if device_class in _WORDS else ""
-
-
-def sense_of_name(name: str) -> str:
-    """The sense that the last part of a switch's name shows, or ""."""
-    return _OF_KEYS.get(name.rpartition(".")[2].lower(), "")
 
 
 def words_of(sense: str) -> tuple[list[str], ...]:

@@ -1,34 +1,16 @@
 """Finds dates and times that are spread over several columns of numbers."""
 
-import re
 from collections.abc import Collection, Sequence
-from functools import lru_cache
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.names import name_key
+from gossipfl.common.vocabulary.date_parts import PARTS, part_named
 from gossipfl.data.cells.wallclock import change_nights
 from gossipfl.data.table import Column
 
-# Part -> its smallest and its largest number, and the names of its columns.
-_PARTS: Final = {
-    "year": (1900, 2100, r"year|yr|yyyy|jahr|ann[ée]e|a[ñn]o|anno|jaar|rok"),
-    "month": (1, 12, r"month|mon|mo|monat|mois|m[eê]s|mese|maand|miesiąc"),
-    "day": (1, 31, r"day|dy|dd|tag|jour|d[íi]a|giorno|dag|dzień|day of month"),
-    "day of year": (1, 366, r"doy|day of (the )?year|dayofyear|yday|jday|julian day"),
-    "hour": (
-        0,
-        25,
-        r"hour|hr|hh|he|hour ?ending|hour of day|stunde|heure|hora|ora|uur|timme"
-        r"|time of day \(hour\)|godzina",
-    ),
-    "minute": (0, 59, r"minute|min|mn|minuto|minuut|minuta"),
-    "second": (0, 60, r"second|sec|sekunde|seconde|segundo|secondo"),
-}
-_NAMES: Final = {part: re.compile(names) for part, (_, _, names) in _PARTS.items()}
 DATE: Final = ("year", "month", "day")
 ORDINAL: Final = ("year", "day of year")
 
@@ -37,15 +19,9 @@ def part_names(names: Collection[str]) -> dict[str, str]:
     """ "year", "month" and so on -> the column that can have it, by its name."""
     found: dict[str, str] = {}
     for name in names:
-        if (part := _part_named(name)) is not None:
+        if (part := part_named(name)) is not None:
             found.setdefault(part, name)
     return found
-
-
-@lru_cache(maxsize=256)
-def _part_named(name: str) -> str | None:
-    key = re.sub(r"[_\s]+", " ", name_key(name))
-    return next((part for part, known in _NAMES.items() if known.fullmatch(key)), None)
 
 
 def find_parts(columns: Sequence[Column]) -> dict[str, Column]:
@@ -62,7 +38,7 @@ def find_parts(columns: Sequence[Column]) -> dict[str, Column]:
 def _is_part(part: str, column: Column) -> bool:
     values = column.numbers()
     values = values[np.isfinite(values)]
-    low, high, _ = _PARTS[part]
+    low, high, _ = PARTS[part]
     if not values.size or values.min() < low or values.max() > high:
         return False
     return bool((values == np.floor(values)).all())

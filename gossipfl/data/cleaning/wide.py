@@ -14,6 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
+from gossipfl.common.vocabulary.date_parts import NUMBERED_PERIOD
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.cells.words import Names
@@ -32,10 +33,6 @@ _TIMED: Final = re.compile(
     r"(?:\s*(?:-|–|to|bis|à)\s*\d{1,2}[:.h]\d\d(?::\d\d)?\s*(?:[ap]m)?)?\D*",
     re.IGNORECASE,
 )
-# hh_0 to hh_47, H1 to H24
-_NUMBERED: Final = re.compile(
-    r"(?:hh|half[ _-]?hour|h|hr|hour|stunde|period|interval)[ _-]?(\d{1,2})", re.IGNORECASE
-)
 
 
 def times_of_day(header: Collection[str]) -> dict[str, float]:
@@ -47,7 +44,9 @@ def times_of_day(header: Collection[str]) -> dict[str, float]:
         return {}
     found = {name: time for name in header if (time := _time_of(name)) is not None}
     if len(found) < COLUMNS_MIN:
-        numbers = {name: int(m[1]) for name in header if (m := _NUMBERED.fullmatch(name.strip()))}
+        numbers = {
+            name: int(m[1]) for name in header if (m := NUMBERED_PERIOD.fullmatch(name.strip()))
+        }
         if len(numbers) not in (24, 48, 96) or min(numbers.values()) > 1:
             return {}
         found = {name: DAY_S / len(numbers) * number for name, number in numbers.items()}

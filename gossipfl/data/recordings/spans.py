@@ -10,15 +10,12 @@ from typing import Final
 import attrs
 
 from gossipfl.common.arrays import Float32Array
-from gossipfl.common.vocabulary.times import time_unit_s
+from gossipfl.common.vocabulary.times import SPAN_ENDS, SPAN_ROWS, SPAN_STARTS, time_unit_s
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.recordings.recording import Recording
 from gossipfl.errors import DataError
 
 TRACK_BYTES_MAX: Final = 2**24
-_STARTS = {"onset", "start", "begin", "tmin"}
-_ENDS = {"offset", "end", "stop", "tmax", "duration"}
-_ROWS: Final = {"row", "rows", "sample", "samples", "index", "idx"}
 
 
 @attrs.frozen
@@ -114,7 +111,7 @@ def _bounds(rows: Sequence[tuple[int, dict[str, str]]]) -> tuple[str, str] | Non
     plain |= {"time", "event", "segment"}
     starts, ends = (
         [x for x in names if len(own := _words(x) - plain) == 1 and own <= kind]
-        for kind in (_STARTS, _ENDS)
+        for kind in (SPAN_STARTS, SPAN_ENDS)
     )
     if starts and ends:
         return starts[0], min(ends, key=lambda x: "duration" in _words(x))
@@ -127,7 +124,7 @@ def _bounds(rows: Sequence[tuple[int, dict[str, str]]]) -> tuple[str, str] | Non
 
 
 def _is_unit(word: str) -> bool:
-    return word in _ROWS or time_unit_s(word) > 0
+    return word in SPAN_ROWS or time_unit_s(word) > 0
 
 
 def _words(name: str) -> set[str]:

@@ -9,7 +9,7 @@ from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import join_names
 from gossipfl.common.local_time import local_time
 from gossipfl.common.time_units import DAY_S, HOUR_S
-from gossipfl.common.vocabulary.names import any_word, name_words
+from gossipfl.common.vocabulary.times import names_later_step, names_sampling
 from gossipfl.data.cells.wallclock import has_no_dates
 from gossipfl.data.cells.zones import local_offsets, utc_offsets
 from gossipfl.data.cleaning.log_clock import LogClock, clock_of_log
@@ -18,10 +18,6 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
 
-_SAMPLED: Final = any_word(r"(?:sampl|collect|taken|drawn|probe|entnahme)\w*")
-_LATER: Final = any_word(
-    r"(?:report|receiv|analy|approv|releas|tested|enter|complet|export|eingang)\w*|end|until|to"
-)
 _TIME_OF_DAY: Final = re.compile(r"\d:\d|\dT\d|\d{10}")
 
 
@@ -88,16 +84,12 @@ def _choose_columns(table: Table) -> list[Column]:
     if dates and np.nan_to_num(dates[0].values % DAY_S).any():
         return dates
     hours = [column for column in clocks if has_no_dates(column.values)]
-    return dates + _choose_one([column for column in hours if not _is_later(column)])
-
-
-def _is_later(column: Column) -> bool:
-    return _LATER.search(name_words(column.name)) is not None
+    return dates + _choose_one([column for column in hours if not names_later_step(column.name)])
 
 
 def _choose_one(columns: list[Column]) -> list[Column]:
-    columns = [column for column in columns if not _is_later(column)] or columns
-    columns = [column for column in columns if _SAMPLED.search(name_words(column.name))] or columns
+    columns = [column for column in columns if not names_later_step(column.name)] or columns
+    columns = [column for column in columns if names_sampling(column.name)] or columns
     if len(columns) > 1:
         names = join_names([repr(column.name) for column in columns])
         raise DataError(f"which of {names} is the time of the sample? Call that column 'sampled'")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from gossipfl.common.vocabulary.long_tables import names_value
 from gossipfl.common.vocabulary.times import names_sample_time
 from gossipfl.common.vocabulary.validity import means_unread, names_air
 from gossipfl.data.cells.units import find_unit, quantity_of
@@ -20,7 +21,6 @@ _SHARED_UNITS: Final = UNITS[:-1]
 ABOUT_A_VALUE: Final = "describes a value"
 SAMPLES: Final = f"single values of a list of more than {LIST_MAX}"
 SENML_UNITS: Final = {"Cel": "°C", "%RH": "%", "%EL": "%", "/": "", "count": ""}
-_VALUE: Final = re.compile(r"(?:(?:measurement|sensor|tag|point|data)_?)?value|val", re.IGNORECASE)
 _QUALITIES: Final = ("quality", "Quality", "q", "valid")
 _BESIDE: Final = frozenset({*_QUALITIES, "t", "lc", "ack", "from", "min", "max"})
 # A key such as `temp_unit`. The groups are the value's key, and the suffix if it is that of a unit.
@@ -62,7 +62,7 @@ class _Plan(NamedTuple):
 @lru_cache(256)
 def _plan(keys: tuple[str, ...]) -> _Plan:
     time = next((key for key in keys if why_no_reading(key, "") == TIME), None)
-    value = next(filter(_VALUE.fullmatch, keys), None)
+    value = next(filter(names_value, keys), None)
     # Industrial gateways write `v` for the value. Elsewhere it is a voltage.
     is_industrial = not {"q", "u", "unit", "n", "tag"}.isdisjoint(keys)
     if value is None and "v" in keys and is_industrial:
