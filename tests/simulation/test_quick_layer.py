@@ -5,6 +5,7 @@ import runpy
 import shutil
 from contextlib import asynccontextmanager
 from functools import partial
+from itertools import batched
 
 import numpy as np
 import pytest
@@ -115,6 +116,20 @@ async def test_a_habit_shows_at_once_everywhere_and_after_a_restart(
             assert await evening(hall) == WARM
             await teach(hall, days(rng, 2, 2.5))
             assert await evening(hall) == WARM
+
+
+@pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])
+@pytest.mark.parametrize("at_once", [100, 5])
+async def test_a_holiday_that_has_ended_leaves_the_model(
+    autojump_clock, cluster, later, rng, tmp_path, settings, at_once
+):
+    holiday = [lesson | {"value": 12} for lesson in days(rng, 14)]
+    async with thermostat(cluster, days(rng, 40) + holiday, **settings) as hall:
+        for lessons in batched(days(rng, 20), at_once, strict=False):
+            await teach(hall, list(lessons))
+            await trio.sleep(10)
+        await trio.sleep(300)
+        assert exported(reported(hall), tmp_path) == USUAL
 
 
 @pytest.mark.parametrize("settings", [{}, {"privacy": "epsilon=3,alone"}], ids=["open", "private"])

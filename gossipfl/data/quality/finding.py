@@ -76,7 +76,6 @@ class Check:
 
 
 class Action(Flag):
-    NONE = 0
     LIMIT = auto()  # the rows teach with the nearest value that their inputs explain
     SKIP = auto()  # the rows teach nothing
     WARN = auto()  # a node shows a problem
@@ -91,7 +90,7 @@ POLICY: Final = {
     Cause.BROKEN: Action.SKIP | Action.WARN | Action.PAUSE,
     Cause.FROZEN: Action.SKIP,
     Cause.SENSELESS: Action.SKIP | Action.WARN | Action.PAUSE,
-    Cause.INTERLUDE: Action.NONE,
+    Cause.INTERLUDE: Action.SKIP,
     Cause.FORMER_UNIT: Action.SKIP,
     Cause.CHANGED_UNIT: Action.WARN | Action.ASK,
     Cause.OTHER_UNIT: Action.WARN | Action.ASK,

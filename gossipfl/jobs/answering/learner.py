@@ -105,7 +105,7 @@ class OwnLearner:
             known = await self._test_claims() if self._examiner.has_rival else []
             self._examiner.report(known, has_company=now.has_company)
         if self._keeper is not None:
-            await self._keeper.update(self._own and self._own.validated)
+            await self._keeper.update(None if self._own is None else self._own.validated)
 
     def _examine(
         self, find_shared: Callable[[], SharedModel], now: Moment

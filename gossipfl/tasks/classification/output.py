@@ -43,7 +43,7 @@ class ClassWriter(PredictionWriter):
         return [column.tolist() for pair in pairs for column in pair]
 
     def batch_columns(self, batch: PredictedBatch) -> list[list[Any]]:
-        softened = batch.assessment and batch.assessment.softened
+        softened = batch.assessment.softened if batch.assessment else None
         return self.columns(batch.outputs if softened is None else softened)
 
     def record(self, cells: Sequence[Any]) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""A past stretch with another law is named if it shifts the answers. Its rows still teach."""
+"""A past stretch with another law is left out if it harms the answers to later rows."""
 
 import numpy as np
 import pytest
@@ -7,7 +7,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.quality.finding import Cause, Reference
 from gossipfl.data.quality.screen import screen
 from gossipfl.data.schema import Schema
-from tests.data.quality.test_nonsense import BROKEN, HEAT, HONEST, changed, heat
+from tests.data.quality.test_nonsense import BROKEN, HEAT, changed, heat
 
 
 def reverse(values, *_):
@@ -20,12 +20,12 @@ def screened(change, stretch: slice):
 
 
 @pytest.mark.parametrize(("start", "stop"), [(1180, 1520), (400, 1500), (900, 1000)])
-def test_a_reversed_clamp_is_named_with_its_place(start, stop):
+def test_a_reversed_clamp_is_left_out_and_named_with_its_place(start, stop):
     result = screened(reverse, slice(start, stop))
     (finding,) = result.findings
     assert np.flatnonzero(finding.rows).tolist() == [*range(start, stop)]
     assert f"from about {start / 2000:.0%} to {stop / 2000:.0%} of the log" in finding.text
-    assert not (result.skipped | result.limited).any()
+    assert np.flatnonzero(result.skipped).tolist() == [*range(start, stop)]
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def test_a_reversed_clamp_is_named_with_its_place(start, stop):
     [
         pytest.param(reverse, slice(1200, None), id="it lasts"),
         pytest.param(reverse, slice(0, 700), id="it was there from the start"),
-        pytest.param(HONEST["level"], slice(900, 950), id="it hardly shifts the answers"),
+        pytest.param(lambda values, *_: values + 30, slice(900, 950), id="it hardly harms"),
         pytest.param(BROKEN["wild"], slice(900, 1300), id="it is left out as nonsense"),
     ],
 )

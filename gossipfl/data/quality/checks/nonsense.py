@@ -5,7 +5,7 @@ gets wrong is nonsense only if nothing explains it: no new level, no new factor,
 inputs, and no slow change. So a machine that has merely changed goes on teaching.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final
 
@@ -155,14 +155,19 @@ class Labels(Check):
             return
         cause = Cause.BROKEN if self.nonsense.is_broken else Cause.NONSENSE
         target = self._schema.target[0]
-        moments = None if rows.stamps is None else moments_of_rows(rows).copy()
         yield Finding(
             cause=Cause.SENSELESS if self.is_senseless else cause,
             column=target,
             text=f"{count_rows(int(flags.sum()))} in which {target} is nonsense",
             rows=flags,
-            among=partial(_among, law, flags, moments),
+            among=among_flagged(law, rows, flags),
         )
+
+
+def among_flagged(law: Law, rows: Dataset, flags: Mask) -> Callable[[Dataset], Mask]:
+    """A `Finding.among` for these of the rows.  law: of the others."""
+    moments = None if rows.stamps is None else moments_of_rows(rows).copy()
+    return partial(_among, law, flags, moments)
 
 
 def _among(law: Law, flags: Mask, moments: Float64Array | None, other: Dataset) -> Mask:
