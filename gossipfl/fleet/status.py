@@ -132,6 +132,7 @@ class MachineStatus:
 
     title: the name for people. It differs where an only machine has run under its device's name.
     rules: what each alarm rule watches: "reading", "prediction" or a taught "fault".
+    limit_units: the unit of each limit that was written without one, if it is known.
     """
 
     name: str
@@ -140,6 +141,7 @@ class MachineStatus:
     untaught_alarms: list[str]
     early_alarms: list[str]
     rules: dict[str, list[str]] = Factory(dict)
+    limit_units: dict[str, str] = Factory(dict)
     readings: int | None
     live: LiveStatus | None = field(metadata=INLINE)
 

@@ -131,6 +131,8 @@ def alarm_lines(watched: MachinesStatus) -> Lines:
         for rule, kinds in machine.rules.items():
             if kinds:
                 subjects = " and ".join(f"the {kind}" for kind in kinds)
+                if unit := machine.limit_units.get(rule):
+                    subjects += f", with the limit in {clean_text(unit)}"
                 rows.append(("rule", f"“{clean_text(rule)}” watches {subjects}"))
     early = (rule for each in watched.machines for rule in each.early_alarms)
     note = f"it cannot begin until the model has trained for {USEFUL_ROUNDS} rounds"

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cells.numbers import SwitchParser, find_decimal
-from gossipfl.data.cells.words import FLAGS, Names
+from gossipfl.data.cells.words import FLAGS, Names, find_name
 from gossipfl.data.cleaning.codes import MEASURED, sudden_codes
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.cleaning.wide import lengthen
@@ -88,17 +88,16 @@ def measures_of(table: Table, builder: ExampleBuilder, given: FileFormat) -> dic
     columns = list(table.columns)
     if roles is not None:
         columns = [column for _, column, _ in _of_log(table, roles, sensor_names(table, roles))]
-    renamed = Names([own for name, own in given.own_names(schema).items() if own != name])
+    renamed = {own: name for name, own in given.own_names(schema).items() if own}
     found = {}
     for column in map(_parsed, columns):
-        if not column.name or renamed.find(column.name):
-            continue
-        if column.kind == "numbers":
+        name = renamed.get(find_name(column.name, renamed) or "", column.name)
+        if name and column.kind == "numbers":
             is_switch = bool(np.isin(column.numbers()[~column.missing], (0, 1)).all())
-            found[column.name] = Measure(column.measured_in, is_switch)
-        elif column.kind == "words":
+            found[name] = Measure(column.measured_in, is_switch)
+        elif name and column.kind == "words":
             is_switch = all(name_key(word) in FLAGS for word in column.words)
-            found[column.name] = Measure("", is_switch, not is_switch, tuple(column.words))
+            found[name] = Measure("", is_switch, not is_switch, tuple(column.words))
     return found
 
 

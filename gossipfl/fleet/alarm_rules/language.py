@@ -85,6 +85,7 @@ class Rule:
     relation: "is" and "not" compare a class, the others a value.
     label, limit: the class, or the limit of the value in the unit of its column.
     unit: of the value, or "".  is_switch: whether the value is on or off.
+    bare_unit: that in which a limit without a unit is meant, or "". None for other rules.
     is_text: whether the value is a text. Then `limit` is its `state_code`.
     for_s: seconds for which the condition has to hold.
     measured_s: the same for readings of a predicted value, if they count too.
@@ -100,6 +101,7 @@ class Rule:
     label: str = ""
     limit: float = 0.0
     unit: str = field(default="", eq=False)
+    bare_unit: str | None = field(default=None, eq=False)
     is_switch: bool = False
     is_text: bool = False
     for_s: float = 0.0
@@ -369,6 +371,7 @@ def _parse_condition(condition: str, subjects: Subjects, text: str, for_s: float
         relation=relation,
         limit=_parse_limit(limit, unit) if state is None else 0.0,
         unit=unit,
+        bare_unit=None if _parse_number(limit, "") is None else unit,
         is_switch=state is not None or name in subjects.switches,
         for_s=sure_s if is_predicted else for_s or 0.0,
         measured_s=(for_s or 0.0) if name in subjects.measured else None,

@@ -1,7 +1,7 @@
 """Applies the rules of one machine to what its models predict, and to its fault."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from attrs import evolve
@@ -24,8 +24,11 @@ class Predicted:
     lone: the parts for a local model that the cluster's cannot serve.
     """
 
-    def __init__(self, name: str, board: Board, jobs: Sequence[Predictions]) -> None:
-        """name: of the machine."""
+    def __init__(
+        self, name: str, board: Board, jobs: Sequence[Predictions], convert: Callable[[Rule], Rule]
+    ) -> None:
+        """name: of the machine.  convert: see `OwnUnits`."""
+        self._convert = convert
         self._name, self._board = name, board
         self._rules: dict[Predictions, list[Rule]] = {}
         self._first = next(iter(jobs), None)
@@ -55,7 +58,7 @@ class Predicted:
         self.lone = []
         for text in self._board.texts:
             with suppress(ConfigError):  # it is about something else
-                rule = parse_rule(text, subjects)
+                rule = self._convert(parse_rule(text, subjects))
                 if rule.is_predicted and not rule.within_s and rule not in self._of_cluster:
                     self.lone.append(rule)
         self._rules.pop(job, None)

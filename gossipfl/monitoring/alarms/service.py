@@ -21,6 +21,7 @@ from gossipfl.monitoring.alarms.crossings import Beyond, Crossings
 from gossipfl.monitoring.alarms.desk import Desk
 from gossipfl.monitoring.alarms.foresight import Foresight
 from gossipfl.monitoring.alarms.outlets import Outlets
+from gossipfl.monitoring.alarms.own_units import OwnUnits
 from gossipfl.monitoring.alarms.predicted import Predicted
 from gossipfl.monitoring.alarms.readings import Readings
 from gossipfl.monitoring.alarms.reporter import Reporter
@@ -86,12 +87,14 @@ class Alarms:
         self._is_fault_new = trio.Event()
         self.words: Sequence[str] = ()
         early = {} if context.job.has_model else find_limits(context.config, rules)
-        self._rules = [early.get(rule.text, rule) for rule in rules]
+        convert = OwnUnits(context).convert
+        self._rules = [early.get(rule.text) or convert(rule) for rule in rules]
         self._board = Board(self._rules)
         for rule in self._board.parts:
             if rule.doubt:
                 context.observer.emit("data.warning", warning=f"alarm {rule.text!r}: {rule.doubt}")
-        self._predicted = Predicted(context.name, self._board, predictions)  # it can add parts
+        # It can add parts to the board.
+        self._predicted = Predicted(context.name, self._board, predictions, convert)
         self._reporter = Reporter(context, self._board, outlets, title=context.title)
         self._watching = Watching(context, self._board.texts, unsuited)
         self._readings = _open_readings(context, self._board, early, self._watching)
@@ -119,6 +122,12 @@ class Alarms:
     @property
     def rules(self) -> tuple[str, ...]:
         return self._board.texts
+
+    @property
+    def units(self) -> dict[str, str]:
+        """Maps the text of each limit without a unit to the one in which it is meant."""
+        rules = (*self._rules, *self._predicted.lone, *self._readings.limits.values())
+        return {rule.text: rule.bare_unit for rule in rules if rule.bare_unit}
 
     @property
     def watched(self) -> dict[str, list[str]]:

@@ -35,7 +35,7 @@ class Job:
     def start(self, stored: list) -> None:
         self.board = Board([RULE])
         self.board.restore(stored, 0.0)
-        self._predicted = Predicted("a", self.board, [self])
+        self._predicted = Predicted("a", self.board, [self], lambda rule: rule)
 
     def episodes(self) -> list[Episode]:
         return self.events
