@@ -24,8 +24,8 @@ from gossipfl.errors import ConfigError, DataError
 
 CLASSES_MAX = 1000
 COLUMNS_MAX = 65_536
-# What the names of `machine_columns` begin with.
-MACHINE: Final = "machine: "
+# What the names of `machine_columns` begin with. No heading of a log is likely to.
+MACHINE: Final = "is the machine: "
 _PLAIN_RULE: Final = ColumnRule()
 Anomalies = Literal["", "levels", "changes"]
 

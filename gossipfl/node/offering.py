@@ -446,7 +446,8 @@ class _Machine:
             return Outline()
         find = Names(timeline.table.names).find
         found = outline_of(timeline, {find(name) or name: kind for name, kind in kinds.items()})
-        found = evolve(found, columns=tuple(map(self._with_meant_labels, found.columns)))
+        columns = (each for each in found.columns if not self._only_names_machine(each.name))
+        found = evolve(found, columns=tuple(map(self._with_meant_labels, columns)))
         self.withheld = [
             each.name for each in survey(timeline.table, ()) if _is_withheld_input(each)
         ]
@@ -456,6 +457,13 @@ class _Machine:
         if keeps_table and found.rows:
             self._table = timeline.table
         return found
+
+    def _only_names_machine(self, column: str) -> bool:
+        """Calls name their machine otherwise, so such a column must not become an input."""
+        config = self._config
+        named = [name for name, text in config.where if any(x in text for x in config.machine)]
+        inputs = [name for schema in self._schemas() for name in schema.row_columns]
+        return bool(find_name(column, named)) and not find_name(column, inputs)
 
     def _with_meant_labels(self, column: ColumnOutline) -> ColumnOutline:
         """The labels of a target as --labels names them, without those that it leaves out."""

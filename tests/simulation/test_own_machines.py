@@ -2,6 +2,7 @@
 
 import runpy
 import warnings
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -125,3 +126,22 @@ def test_machines_differ_only_by_other_targets_at_the_same_readings(first, secon
     classes = ("ok", "worn") if rows["first"].classification else ()
     schema = Schema(columns=("a", "b"), target="y", classes=classes)
     assert bool(find_unlike(rows, schema)) == differ
+
+
+def write_both(folder) -> str:
+    lines = []
+    for name, size in SIZES.items():
+        header, *rows = Path(write_pump(folder, name, size)).read_text().splitlines()
+        lines += [f"{row},{name}" for row in rows]
+    path = folder / "both.csv"
+    path.write_text("\n".join([f"{header},pump", *sorted(lines), ""]))
+    return str(path)
+
+
+async def test_the_machines_of_one_file_have_their_own_answers(cluster, autojump_clock):
+    machines = {"machine": [*SIZES], "where": ["pump={machine}"]}
+    pi = cluster.found_by("pi", data=write_both(cluster.folder), target="power", **machines)
+    async with cluster.open():
+        await trio.sleep(60)
+        assert pi.agent.context.agreement.schema.row_columns == ("flow", "pressure")
+        await check_calls(pi)
