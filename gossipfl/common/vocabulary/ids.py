@@ -39,13 +39,9 @@ names_message_id: Final = ends_with(
 # The same, unless it has a measurement: `mic` is also a microphone, and `source` a temperature.
 may_name_message_id: Final = ends_with(
     r"ip|host|units?|seq|sequence(?: number)?|crc|mic|checksum|^(?:channel|type|subtype|src|source"
-    r"|label|description|(?:device|sensor) (?:type|class)|state class|icon|major|minor)"
+    r"|label|description|(?:device|sensor) (?:type|class)|state class|icon|major|minor|ser)"
 )
 names_index: Final = is_bare("index|id|sample|n|unnamed.*")
-# A board prints it when it starts, or numbers its messages with it.
-names_greeting: Final = ends_with(
-    r"revision|vendorid|productid|baud ?(?:rate)?|^(?:fwe|rev|build|pid|ser|msg|apc|adapter)"
-)
 # Its texts are no measurements, also if they have only digits.
 names_code: Final = ends_with(
     r"id|uid|sn|no|nr|\w*code|serial\w*|batch|lot|order|version|revision|firmware|\w*number"

@@ -38,7 +38,7 @@ _DRIVEN: Final = {
     *("power", "apparent power", "reactive power", "current", "flow", "mass flow", "volume"),
     *("speed", "rotation", "frequency", "torque", "light", "irradiance", "data rate", "duration"),
 }
-_DIRECTIONS: Final = r"\w*direction|wind ?dir|\w*richtung"
+_DIRECTIONS: Final = r"\w*direction|wind ?dir|wdir|\w*richtung|heading|azimuth"
 
 # Whole numbers with such a name are no states. A `speed` or a `level` can be one.
 names_measurement: Final = has_word(
@@ -54,11 +54,10 @@ names_sun: Final = has_word(
 )
 # A bearing is also a part of a machine, and degrees are also those of temperatures.
 may_name_angle: Final = has_word(
-    rf"{_DIRECTIONS}|dir|wdir|wd|heading|bearing|azimuth|yaw|course|compass|angle|deg|\w*winkel"
+    rf"{_DIRECTIONS}|dir|wd|bearing|yaw|course|compass|angle|deg|\w*winkel"
 )
-names_direction: Final = has_word(rf"{_DIRECTIONS}|w?dir")
-# It is an angle before any reading has shown that.
-names_compass: Final = has_part("direction|wind ?dir|richtung|heading|azimuth")
+# It is an angle also before its readings have gone round.
+names_direction: Final = has_part(_DIRECTIONS)
 names_length: Final = has_part("base|height|alt|elev|depth|dist|level|visib|range|length|wave")
 # After such a name, a letter is a phase or a channel, and no unit.
 has_phases: Final = has_part(

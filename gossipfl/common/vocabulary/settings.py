@@ -2,12 +2,8 @@
 
 from typing import Final
 
-from gossipfl.common.vocabulary.names import ends_with, has_part, is_only
+from gossipfl.common.vocabulary.names import has_part, is_only
 
-names_setting: Final = ends_with(
-    r"calibration|precision|sensitivity|timeout|interval|threshold|hysteresis"
-    r"|child lock|power on behaviou?r|qos|retain|scale ?factor"
-)
 # An object in which all values are settings.
 names_settings: Final = is_only("config|cfg|configuration|settings|meta|metadata")
 names_log: Final = is_only("logs?|logging|debug|msg|message")

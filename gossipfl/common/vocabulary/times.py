@@ -10,6 +10,7 @@ from typing import Final
 from gossipfl.common.time_units import DAY_S, HOUR_S
 from gossipfl.common.vocabulary.names import (
     CACHED_NAMES,
+    all_words,
     has_word,
     name_key,
     name_words,
@@ -78,8 +79,6 @@ _END: Final = re.compile(
     f"|ende|fin|hasta|fine|tot|einde?|slutt?|do){_BEHIND}"
 )
 _DURATION: Final = re.compile("duration|dauer|ladedauer|dur[ée]e|duraci[oó]n|durata|duur")
-_AXIS: Final = re.compile(r"(?i)time|stamp|tick|clock|zeit|sec|^(ts|x|[mun]?s)$")
-_CAMEL: Final = re.compile(r"(?<=[a-z])(?=[A-Z])")
 # Names under which a fast signal in a table has its times, and a short series its steps.
 SIGNAL_TIMES: Final = ("t", "micros", "nanos", "us", "µs", "ns", "X_Value")
 SERIES_STEPS: Final = ("time", "t", "step", "timestep", "sample", "measurement_number")
@@ -103,7 +102,7 @@ def _words(name: str) -> set[str]:
 
 
 def _parted_words(name: str) -> set[str]:
-    return _words(_CAMEL.sub(" ", name))
+    return set(all_words(name).split())
 
 
 def time_unit_s(name: str) -> float:
@@ -179,9 +178,9 @@ def names_other_event(name: str) -> bool:
     return bool(_OTHER_EVENT.search(name_words(name)))
 
 
-def names_axis(name: str) -> bool:
+def names_signal_time(name: str) -> bool:
     """Whether rising numbers in a capture of a fast signal are its times."""
-    return bool(_AXIS.search(name))
+    return bool(re.search(r"(?i)time|stamp|tick|clock|zeit|sec|^(ts|x|[mun]?s)$", name))
 
 
 def names_seconds(name: str) -> bool:

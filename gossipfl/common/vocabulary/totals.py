@@ -8,9 +8,9 @@ _SUMS: Final = r"totals?|sum|meter|counter|cumulative|accumulated|\w*zähler\w*|
 _TOTALS: Final = rf"{_SUMS}|lifetime|odometer|today|daily|session|heute"
 _USES: Final = r"consumption|consumed|usage|\w*verbrauch"
 _COUNTS: Final = r"hours?|counts?|cycles|starts|\w*stunden"
-_LEVELS: Final = r"pressure(?: drop)?|druck|temperature?|humidity"
+_LEVELS: Final = r"pressure(?: drop)?|\w*druck|temperature?|humidity"
 # What a tank or a scale shows. Its unit can be that of a meter.
-_CONTENTS: Final = r"level|fill|füllstand|pegel|weight|gewicht|depth|height|thickness"
+_CONTENTS: Final = r"level|tank|fill|füllstand|pegel|weight|gewicht|depth|height|thickness|wear"
 # Quantities that cannot be added up, and the statistics that loggers compute only of these.
 _MOMENTARY: Final = (
     r"temp|dp|delta p|moisture|concentration|co ?2|t?voc|ph|conductivity|turbidity|viscosity"
@@ -40,11 +40,6 @@ names_flow: Final = has_word(
 names_counter: Final = has_word(
     rf"{_COUNTS}|hrs|run ?time|counter|odometer|\w*laufzeit|\w*zähler|minute|weekday"
     r"|day of (?:week|year)"
-)
-# It shows the condition of a machine, also if it rises as evenly as a counter.
-names_no_counter: Final = has_word(
-    r"temp\w*|pressure|level|tank|humidity|vibration|current|voltage|power|flow|speed|weight|wear"
-    r"|thickness|\w*druck|\w*stand"
 )
 _has_content: Final = has_word(_CONTENTS)
 _has_level: Final = has_word(rf"{_LEVELS}|{_CONTENTS}|{_MOMENTARY}")

@@ -14,7 +14,7 @@ import numpy as np
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.common.vocabulary.ids import names_index
 from gossipfl.common.vocabulary.states import names_label
-from gossipfl.common.vocabulary.times import names_axis
+from gossipfl.common.vocabulary.times import names_signal_time
 from gossipfl.data.cells.positions import position_names, width_in
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting
 from gossipfl.data.cleaning.pace import find_counts, pace_of, rate_of
@@ -161,7 +161,7 @@ def _is_clock(column: Column) -> bool:
         return column.kind == "times"
     steps = np.diff(column.values[:1000])
     is_even = 0 < (step := np.median(steps)) < 1 and np.isclose(steps, step, 0.05, 0).mean() > 0.9
-    return bool(is_even or names_axis(column.name))
+    return bool(is_even or names_signal_time(column.name))
 
 
 def _names_rows(name: str, readings: Float64Array) -> bool:

@@ -10,6 +10,7 @@ from typing import Final
 import attrs
 
 from gossipfl.common.arrays import Float32Array
+from gossipfl.common.vocabulary.names import all_words
 from gossipfl.common.vocabulary.times import SPAN_ENDS, SPAN_ROWS, SPAN_STARTS, time_unit_s
 from gossipfl.data.readers.faults import file_errors
 from gossipfl.data.recordings.recording import Recording
@@ -128,8 +129,7 @@ def _is_unit(word: str) -> bool:
 
 
 def _words(name: str) -> set[str]:
-    parted = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()
-    return {*re.findall(r"[a-z\d]+", re.sub(r"^t_(?=m..$)", "t", parted))}
+    return {*all_words(re.sub(r"(?i)^t_(?=m..$)", "t", name)).split()}
 
 
 def _time(cell: str) -> float:

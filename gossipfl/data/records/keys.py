@@ -1,19 +1,10 @@
-"""Tells readings from times, ids, settings and diagnostics, by the name of a value."""
+"""Tells readings from times, ids and settings, by the name of a value."""
 
 import re
 from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, Literal
 
-from gossipfl.common.vocabulary.diagnostics import (
-    is_cell_voltage,
-    names_board,
-    names_cell,
-    names_cell_voltage,
-    names_check,
-    names_logger,
-    names_storage_system,
-)
 from gossipfl.common.vocabulary.ids import may_name_message_id, names_message_id
 from gossipfl.common.vocabulary.names import name_words
 from gossipfl.common.vocabulary.quantities import (
@@ -26,7 +17,6 @@ from gossipfl.common.vocabulary.secrets import names_secret
 from gossipfl.common.vocabulary.senders import names_origin
 from gossipfl.common.vocabulary.settings import (
     names_log,
-    names_setting,
     names_settings,
 )
 from gossipfl.common.vocabulary.times import names_stamp, names_unix_time
@@ -101,7 +91,7 @@ def _why_no_reading(
         or (may_name_message_id(last) and not is_measured)
     ):
         return ID
-    if names_setting(last) or any(map(names_settings, (*before, last))):
+    if any(map(names_settings, (*before, last))):
         return SETTING
     return LOG if names_log(last) and not is_number else ""
 
@@ -136,28 +126,3 @@ def unit_of_key(name: str, beside: Collection[str] = ()) -> str:
     if not unit and before and is_clear and not re.search("(?i)per_|price|cost|rate", before):
         unit = last if last in ("Hz", "rpm", "VA") else find_unit(last)
     return "" if unit == "rad" else unit
-
-
-def is_diagnostic(name: str, value: object, beside: Collection[str]) -> bool:
-    """Whether a value describes the sensor itself.  beside: the keys of its message."""
-    is_fraction = isinstance(value, float) and value % 1 > 0
-    if (is_certain := _names_diagnostic(name, is_fraction)) is not None:
-        return is_certain
-    key = name.rpartition(".")[2]
-    others = [other.rpartition(".")[2] for other in beside]
-    if any(map(names_storage_system, others)):
-        return False
-    if names_cell(key):
-        return not isinstance(value, float) or 0 <= value <= 100 or is_cell_voltage(value)
-    has_cell = "bat" in key.lower() or any(map(names_cell, others))
-    return has_cell and isinstance(value, float) and is_cell_voltage(value)
-
-
-@lru_cache(1024)
-def _names_diagnostic(name: str, is_fraction: bool) -> bool | None:
-    """None for a battery or a voltage, where the message decides."""
-    end = " ".join(name.split(".")[-2:])
-    if names_logger(end) or names_board(end) or (names_check(end) and not is_fraction):
-        return True
-    key = name.rpartition(".")[2]
-    return None if names_cell(key) or names_cell_voltage(key) else False

@@ -8,7 +8,7 @@ from typing import Final
 from gossipfl.common.addresses import Address
 from gossipfl.common.vocabulary.diagnostics import names_diagnostic
 from gossipfl.common.vocabulary.names import name_words
-from gossipfl.common.vocabulary.quantities import names_compass
+from gossipfl.common.vocabulary.quantities import names_direction
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, unit_of_name
@@ -154,6 +154,6 @@ def kind_of(sensor: Sensor, column: str, value: Value) -> ColumnKind | None:
     number = value if isinstance(value, float | int) else 0.0
     if sensor.unit == "dBm" or names_diagnostic(column, quantity, number):
         return "diagnostic"
-    if quantity == "angle" or (sensor.unit in ("", "°", "deg") and names_compass(column)):
+    if quantity == "angle" or (sensor.unit in ("", "°", "deg") and names_direction(column)):
         return "angle"
     return "total" if quantity in METERED else None

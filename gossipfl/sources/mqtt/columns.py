@@ -10,11 +10,11 @@ from attrs import define
 from gossipfl.common.vocabulary.quantities import suggests_measurement
 from gossipfl.common.vocabulary.states import names_mode, names_occurrence, sense_of_name
 from gossipfl.data.cells.words import MISSING_NUMBERS
-from gossipfl.data.records.keys import SECRET, is_diagnostic, unit_of_key, why_no_reading
+from gossipfl.data.records.keys import SECRET, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of
 from gossipfl.sources.live.driver import Sensor, Sink, Value
 from gossipfl.sources.mqtt.inherited import OFFLINE, REMOVED, Inheritance
-from gossipfl.sources.mqtt.route import DIAGNOSTIC, EVENT, Describe, Trait
+from gossipfl.sources.mqtt.route import EVENT, Describe, Trait
 
 COLUMNS_MAX: Final = 20_000
 # One in this number more is kept for the sensors that the node needs.
@@ -122,7 +122,6 @@ class Columns:
             reason = why_no_reading(name, value, time.time())
             unit = "" if reason or isinstance(value, bool) else unit_of_key(name, beside)
             own = Trait(unit, reason=reason) if reason or unit else _NOTHING
-            own = DIAGNOSTIC if not reason and is_diagnostic(name, value, beside) else own
         column.own = own
         column.has_words |= names_mode(name)
         self._merge(column, raw)

@@ -20,7 +20,6 @@ from gossipfl.data.table import Column, count_rows
 from gossipfl.errors import DataError, TooFewRows
 from gossipfl.tasks.anomaly_detection.features import changing
 from gossipfl.tasks.anomaly_detection.readings import scored_names
-from gossipfl.tasks.anomaly_detection.roles import names_measure
 
 # Smallest number of rows from which a file shows what is normal.
 ROWS_MIN: Final = 100
@@ -182,7 +181,7 @@ def _rises(finding: Finding) -> bool:
     column = finding.column
     if is_total(column):
         return True
-    if column.kind == "words" or names_measure(finding.name, column.measured_in):
+    if column.kind == "words":
         return False
     return is_total(attrs.evolve(column, kind="numbers", values=np.cumsum(_steps(column))))
 

@@ -11,10 +11,10 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.vocabulary.causes import names_demand, names_weather
 from gossipfl.common.vocabulary.conditions import names_mishap
 from gossipfl.common.vocabulary.names import without_unit
-from gossipfl.common.vocabulary.totals import names_counter, names_no_counter
-from gossipfl.data.cells.unit_table import METERED
+from gossipfl.common.vocabulary.totals import names_counter
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import Names
+from gossipfl.data.cleaning.increases import is_never_counted
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.anomaly_detection.features import changing
@@ -91,19 +91,14 @@ def roles_sentence(schema: Schema, causes: Columns, ignored: Columns) -> str:
     return f"not blamed ({'; '.join(parts)}); --role COLUMN=symptom changes that" if parts else ""
 
 
-def names_measure(name: str, unit: str) -> bool:
-    """Whether name or unit rule out a counter. The pressure across a filter also only rises."""
-    is_counted = quantity_of(unit) in ("", "duration", "length", "information", *METERED)
-    return not is_counted or names_no_counter(name)
-
-
 def _is_ignored(schema: Schema, name: str, column: Float32Array) -> bool:
     rule = schema.named_rules[name]
     if schema.kind_of(name) == "angle":
         return True
-    if rule.kind != "number" or names_mishap(name) or names_no_counter(name):
+    if rule.kind != "number" or names_mishap(name):
         return False
-    is_named = names_counter(name)
+    may_count = not is_never_counted(name, quantity_of(rule.unit))
+    is_named = may_count and names_counter(name)
     known = column[~np.isnan(column)].astype(np.float64)
     if name in schema.increases or name in compress(schema.target, changing(schema)):
         # A meter that steps in most rows shows a rate, such as a power.
@@ -119,8 +114,7 @@ def _is_ignored(schema: Schema, name: str, column: Float32Array) -> bool:
     if is_named:
         return len(rises) + 1 >= 2 * len(falls)
     is_even = len(rises) > 0 and np.mean(rises < 1.5 * rises.min()) >= 0.9
-    is_plain = not names_measure(name, rule.unit)
-    return bool(is_even and is_plain and len(rises) >= RISES_MIN + RISES_BETWEEN * len(falls))
+    return bool(is_even and may_count and len(rises) >= RISES_MIN + RISES_BETWEEN * len(falls))
 
 
 def _goes_round(readings: Float64Array, steps: Float64Array) -> bool:

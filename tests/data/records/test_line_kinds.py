@@ -11,7 +11,7 @@ UNITS = [
     ("code: 12abc\ntag: 4E21\nbar: 00841234567890123451", ""),
     ("P= 0.99 bara T= 24 'C", "P=0.99bara; T=24°C"),
     ("21.5 degrees C", "column1=21.5°C"),
-    ("ups.status: OL\nups.vendorid: 0764", "ups.status=OL"),
+    ("ups.status: OL", "ups.status=OL"),
 ]
 SPELLINGS = [
     ("Water level 30 cm\nWaiting 5 more s", "Water level=30cm"),

@@ -2,6 +2,7 @@
 
 import json
 
+from gossipfl.sources.live.selection import kind_of
 from gossipfl.sources.mqtt.decoder import Decoder
 from gossipfl.sources.mqtt.wishes import Wishes
 from tests.sources.live.sink import ListSink
@@ -31,7 +32,7 @@ class Replay(ListSink):
         return {
             name: (value, sensor.unit) if sensor.unit else value
             for name, value in self.latest.items()
-            if (sensor := self.sensors[name]).kind != "diagnostic"
+            if kind_of(sensor := self.sensors[name], name, value) != "diagnostic"
         }
 
 

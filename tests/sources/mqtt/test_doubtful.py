@@ -20,7 +20,7 @@ from tests.sources.mqtt.replay import Replay, message, same
         ('[{"was": "air", "wert": 3}]', {"air.wert": 3}),
         ('[{"value": 3, "status": "ok"}]', {"1": 3, "1.status": "ok"}),
         ('{"m": [{"p": 1, "is_valid": true}, {"p": 0, "is_valid": false}]}',
-         {"m.1.p": 1, "m.2.p": None}),
+         {"m.1.p": 1, "m.1.is_valid": True, "m.2.p": None, "m.2.is_valid": False}),
         ('{"ok": false, "in": {"t": 0}}', {"ok": False, "in.t": None}),
         ('{"t": 0, "error": "read failed"}', {"t": None, "error": "read failed"}),
         ('{"t": 90, "error": "overheated"}', {"t": 90, "error": "overheated"}),
@@ -90,7 +90,8 @@ def test_a_family_has_readings_under_unusual_topics():
     meters = [{"power": 5, "is_valid": True}, {"power": 0, "is_valid": False}]
     sink = Replay(message("shellies/e/info", {"emeters": meters, "ram_free": 9}), "tele/p/OWN 3")
     powers = {"e.info.emeters.1.power": (5, "W"), "e.info.emeters.2.power": (None, "W")}
-    assert sink.shown == powers | {"p.OWN": 3}
+    flags = {"e.info.emeters.1.is_valid": True, "e.info.emeters.2.is_valid": False}
+    assert sink.shown == powers | flags | {"p.OWN": 3}
 
 
 def test_surprising_omissions_are_named_once():

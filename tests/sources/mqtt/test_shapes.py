@@ -68,7 +68,7 @@ LISTS = [
     ({"t": 1, "t_unit": "C", "p": 2, "pQuality": "bad"}, {"t": (1, "°C"), "p": None}),
     ({"t": 70, "unit": "F", "ts": NOW}, {"t": (70, "°F")}),
     ({"t": 1, "units": {"t": "C"}}, {"t": (1, "°C")}),
-    ({"t": 0, "valid": False}, {"t": None}),
+    ({"t": 0, "valid": False}, {"t": None, "valid": False}),
     ({"t": 1.5, "data": {"t": 2.5}}, {"t": 1.5, "data.t": 2.5}),
     ([{"ort": "nord", "t": 1}, {"ort": "west", "t": 2}], {"nord.t": 1, "west.t": 2}),
     ([{"name": "t", "value": 1}, {"name": "t", "value": 2}], {"t.1": 1, "t.2": 2}),
@@ -76,7 +76,7 @@ LISTS = [
      {"1.coil": 5, "2.coil": 6}),
     ({"messages": [{"measurementId": "1", "measurementValue": 3, "type": "Air"}]}, {"Air": 3}),
     ({"m": [{"meter": "P_1In", "E": 3}]}, {"m.P_1In.E": 3}),
-    ({"sensor_type": "soc", "value": 8, "unit": "%", "scalefactor": 1.0}, {"soc": (8, "%")}),
+    ({"sensor_type": "soc", "value": 8, "unit": "%"}, {"soc": (8, "%")}),
 ]  # fmt: skip
 
 

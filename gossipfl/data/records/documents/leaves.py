@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from attrs import define, field
 
+from gossipfl.common.vocabulary.diagnostics import names_diagnostic
 from gossipfl.common.vocabulary.validity import names_explanation
 from gossipfl.data.records.documents.identities import Identities, as_label
 from gossipfl.data.records.documents.layouts import (
@@ -21,7 +22,7 @@ from gossipfl.data.records.documents.layouts import (
     time_key,
 )
 from gossipfl.data.records.documents.loading import DEPTH_MAX, INVALID, TOO_DEEP
-from gossipfl.data.records.keys import is_diagnostic, why_no_reading
+from gossipfl.data.records.keys import why_no_reading
 from gossipfl.data.records.readings import Readings, Sensor
 from gossipfl.data.records.values import LeftOut, Quantity, canonical_unit, read_value
 
@@ -32,6 +33,7 @@ VALUES_MAX: Final = 1000
 KEY_MAX: Final = 100
 TOO_MANY: Final = LeftOut(f"more than {VALUES_MAX} values in one message")
 _NESTED: Final = (dict, list, Batch)
+_sensor: Final = lru_cache(1024)(Sensor)
 # Objects with these keys add nothing to a name.
 _WRAPPERS: Final = frozenset(
     {
@@ -108,9 +110,11 @@ def _add_record(found: Leaves, name: str, record: dict[str, Any], depth: int, ru
             return
         found[key] = raw
         value, unit = read_value(raw)
-        is_reading = isinstance(value, float | bool) and not why_no_reading(key, value)
-        if is_reading and not names_explanation(key[len(name) :].rpartition(".")[2]):
-            found[key] = raw if is_diagnostic(key, value, ()) else Quantity(None, unit, is_bad=True)
+        if not isinstance(value, float | bool) or why_no_reading(key, value):
+            continue
+        last = key[len(name) :].rpartition(".")[2]
+        if not names_explanation(last) and not names_diagnostic(last, "", value):
+            found[key] = Quantity(None, unit, is_bad=True)
 
 
 def _add_members(
@@ -231,10 +235,4 @@ def report_document(sink: Readings, document: object, name: str, now_s: float) -
         elif reason:
             sink.leave_out(own, reason)
         else:
-            is_about_itself = is_diagnostic(own, value, leaves)
-            sink.put(_sensor(own, unit, is_about_itself), value)
-
-
-@lru_cache(1024)
-def _sensor(name: str, unit: str, is_about_itself: bool) -> Sensor:
-    return Sensor(name, unit, "diagnostic" if is_about_itself else None)
+            sink.put(_sensor(own, unit), value)

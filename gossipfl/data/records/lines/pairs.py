@@ -11,7 +11,6 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, NamedTuple
 
-from gossipfl.common.vocabulary.ids import names_greeting
 from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.common.vocabulary.states import names_state
 from gossipfl.data.cells.units import find_unit, quantity_of
@@ -283,7 +282,7 @@ def _fields(name: str, text: str, decimal: str) -> list[Field]:
         not re.fullmatch(rf"\"?{NUMBER}\"?", text)
     ):
         return [Field(name, text.strip('"'))]
-    is_no_reading = why_no_reading(name, 0.0) or names_greeting(name)
+    is_no_reading = why_no_reading(name, 0.0)
     if is_no_reading and not re.fullmatch(rf"[-+]?\d+(?:\.\d+)? ?{UNIT}?|[\w-]*", text):
         return [Field(name, text)]
     if re.fullmatch(r"[^\W\d]+(?: [^\W\d]+)+", text) and not text.lower().startswith("nan "):

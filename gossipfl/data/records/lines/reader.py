@@ -9,7 +9,6 @@ from functools import lru_cache, partial
 from typing import Final
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.vocabulary.ids import names_greeting
 from gossipfl.common.vocabulary.long_tables import key_of_quantity
 from gossipfl.common.vocabulary.times import names_clock
 from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
@@ -392,7 +391,7 @@ class LineReader:
                 value = TEXT
             if _is_time(field):
                 sink.leave_out(field.name, "a time")
-            elif self._senders.is_key(field.name) or names_greeting(field.name):
+            elif self._senders.is_key(field.name):
                 sink.leave_out(field.name, "an id or a name")
             elif (reason := why_no_reading(field.name, value, self._clock())) and not (
                 field.unit and reason == "an id or a name"
