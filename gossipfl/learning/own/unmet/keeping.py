@@ -57,7 +57,9 @@ LEAD: Final = 1.0
 # Of all own rows, where all drawn ones have 1.
 OWN_WEIGHT: Final = 4.0
 PENALTY: Final = 1e-3
+# Stopping early protects the own rows. A new text cannot harm these, so its fit goes on.
 PASSES: Final = 30
+TEXT_PASSES: Final = 300
 
 
 @frozen(eq=False)
@@ -233,7 +235,8 @@ class _Pupil:
             targets = np.ones((len(probes), asked.targets.shape[1]), np.float32)
             targets[:, 0] = teacher.outputs(probes).argmax(1)
             asked = joined(asked, ModelRows(asked.spec, probes, targets, asked.weighted))
-            own = distil_classes(own, teacher, sample, asked) if asked else own
+            readings = len(self.table.knots) if self.table else 0
+            own = distil_classes(own, teacher, sample, asked, readings) if asked else own
         if not drawn:
             return own
         kept = None if self.table is None else sample
@@ -259,12 +262,15 @@ def _some(rows: ModelRows) -> ModelRows:
     return rows.take(slice(None, None, math.ceil(len(rows) / DRAWN_ROWS_MAX)))
 
 
-def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows) -> Term:
+def distil_classes(
+    own: Term, shared: Term, sample: ModelRows, drawn: ModelRows, readings: int = 0
+) -> Term:
     """Distil the shared model's confident classes into an extra output layer of the own model.
 
     A further head on the teacher's hidden units minimises a squared hinge loss: drawn rows gain a
     lead for their class, and the own rows keep the lead of their answer.
 
+    readings: number of the first inputs of a table, which are no pieces.
     Returns `own` if that is not needed. The shared model must have a hidden layer.
     """
     drawn = drawn.take(np.flatnonzero(are_apart(drawn.features, sample.features)))
@@ -272,9 +278,9 @@ def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows)
         return own
     classes = drawn.targets[:, 0].astype(np.int64)
     beliefs = probabilities(shared.outputs(drawn.features).astype(np.float32))
-    # An input that never varies on the device, such as the text of another one, costs its rows
-    # nothing. And where it differs, the device has no frequencies that could decide.
-    is_new = (drawn.features != sample.features[0]) & (np.ptp(sample.features, axis=0) == 0)
+    # The text of another device gets a slope, which costs the own rows nothing. And they have no
+    # frequencies for it.
+    is_new = _find_new_texts(drawn.features[:, :readings], sample.features[:, :readings])
     is_known = beliefs[np.arange(len(classes)), classes] > np.where(is_new.any(1), 0.5, SURE)
     at_drawn = own.outputs(drawn.features)
     is_lost = is_known & (at_drawn.argmax(1) != classes)
@@ -291,10 +297,18 @@ def distil_classes(own: Term, shared: Term, sample: ModelRows, drawn: ModelRows)
     features = np.concatenate([sample.features, drawn.features[is_known]])
     unmet = np.flatnonzero(is_new.any(0))
     units = np.hstack([shared.hidden(features), features[:, unmet]], dtype=np.float64)
-    heads, offsets = _fit_head(units, outputs, answers, wanted, weights)
+    passes = TEXT_PASSES if unmet.size else PASSES
+    heads, offsets = _fit_head(units, outputs, answers, wanted, weights, passes)
     slopes = np.zeros_like(shared.slopes)
     heads, slopes[:, unmet] = np.hsplit(heads, [len(shared.biases)])
     return Term.sum([own, attrs.evolve(shared, heads=heads, slopes=slopes, offsets=offsets)])
+
+
+def _find_new_texts(drawn: Float32Array, own: Float32Array) -> Mask:
+    """bool[m, k]: where the drawn rows switch on an input that is off in all own rows."""
+    is_on = drawn == drawn.max(0)
+    is_switch = (is_on | (drawn == own[0])).all(0)
+    return np.asarray((drawn > own[0]) & is_switch & (np.ptp(own, axis=0) == 0))
 
 
 def _fit_head(
@@ -303,11 +317,11 @@ def _fit_head(
     answers: IndexArray,
     wanted: Float64Array,
     weights: Float64Array,
+    passes: int,
 ) -> tuple[Float64Array, Float64Array]:
     """Heads f64[classes, units] and offsets f64[classes] that give each answer its wanted lead.
 
-    Each pass raises the leads that fall short, and fits the result by least squares. Few rows fall
-    short, so the steps are small, and need Nesterov's momentum.
+    Each pass raises the leads that fall short, and fits the result by least squares.
     """
     middle = units.mean(0)
     spread = math.sqrt(units.var(0).mean()) or 1.0
@@ -315,10 +329,9 @@ def _fit_head(
     weighted = values.T * weights
     projection = solve_ridge(weighted @ values, weighted, PENALTY)
     rows = np.arange(len(units))
-    former = coefficients = np.zeros((len(weighted), outputs.shape[1]))
-    for step in range(PASSES):
-        added = values @ (coefficients + step / (step + 3) * (coefficients - former))
-        former = coefficients
+    coefficients = np.zeros((len(weighted), outputs.shape[1]))
+    for _ in range(passes):
+        added = values @ coefficients
         leads, rivals = _find_leads(outputs + added, answers)
         deficits = np.maximum(wanted - leads, 0)
         added[rows, answers] += deficits / 2
