@@ -15,7 +15,7 @@ from gossipfl.answers.trained import TrainedModel, needed_start
 from gossipfl.cluster import carrying
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema

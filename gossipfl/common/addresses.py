@@ -14,7 +14,7 @@ from urllib.parse import quote, unquote
 from attrs import evolve, field, frozen
 
 from gossipfl.common.paths import expand
-from gossipfl.common.vocabulary.secrets import CAMERA_SECRETS, CAMERA_USERS
+from gossipfl.common.vocabulary.privacy import CAMERA_SECRETS, CAMERA_USERS
 from gossipfl.errors import ConfigError
 
 ADDRESSES_MAX: Final = 32

@@ -9,7 +9,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds

@@ -12,6 +12,7 @@ from gossipfl.common.vocabulary.names import (
     UNIT_LENGTH,
     has_part,
     has_word,
+    is_only,
     name_words,
     split_unit,
 )
@@ -84,6 +85,17 @@ _AFTER_QUANTITY: Final = (
 _PER: Final = re.compile(r"\b(?:per|pro|price|preis|cost|rate|tariff|eur|usd|gbp|ct|cents?|co2)\b")
 _GLUED_UNIT: Final = re.compile(r"temp(?:in)?\d?([cf])$|(?:speed|gust)(mph)$|[rR]ain\w*_(in)$")
 
+_SENSOR: Final = (
+    r"(?i)(?<![a-z])(?:acc(?=el|[^a-z]|$)|gyr|magnet|gravity|orientation|baromet|compass)"
+)
+
+# Of a fast signal, such as a vibration.
+names_signal: Final = has_part(
+    r"vib|acc|gyr|emg|ecg|eeg|ekg|audio|sound|signal|wave|\bmic|^[agm]? ?[xyz]$"
+)
+names_axis: Final = has_part(r"(?:\b[agm]?|acc|accel|gyro?|mag)[xyz]$")
+names_sampling_rate: Final = is_only(r"(?:sampl\w* ?(?:rate|freq\w*)|rate|fs|sr|odr)(?: ?hz)?")
+
 
 @lru_cache(CACHED_NAMES)
 def quantities_in(name: str) -> frozenset[str]:
@@ -146,3 +158,9 @@ def has_doubtful_unit(name: str, quantity: str) -> bool:
     if behind:
         return behind.lower() == "min" and bool(named)
     return quantity == "angle" or (named in _CLIMATE and quantity not in (named, "share"))
+
+
+def sensor_in(text: str) -> str:
+    """The kind of a phone's sensor that the name of a file has, such as "gyr", or ""."""
+    found = re.search(_SENSOR, text)
+    return found[0].lower() if found else ""

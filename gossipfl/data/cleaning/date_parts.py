@@ -7,7 +7,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.date_parts import PARTS, part_named
+from gossipfl.common.vocabulary.times import PARTS, part_named
 from gossipfl.data.cells.wallclock import change_nights
 from gossipfl.data.table import Column
 

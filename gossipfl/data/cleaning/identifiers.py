@@ -8,7 +8,7 @@ import numpy as np
 
 from gossipfl.common.vocabulary.ids import names_identifier
 from gossipfl.common.vocabulary.names import name_key
-from gossipfl.common.vocabulary.people import seem_personal
+from gossipfl.common.vocabulary.privacy import seem_personal
 from gossipfl.data.cells.words import FLAGS, is_missing
 from gossipfl.data.table import Column
 

@@ -7,7 +7,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, Mask
-from gossipfl.common.vocabulary.totals import names_content, names_level
+from gossipfl.common.vocabulary.kinds import names_content, names_level
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cleaning.meters import RESTART_SHARE, follow, only_rises

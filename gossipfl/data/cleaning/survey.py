@@ -9,7 +9,7 @@ import numpy as np
 from gossipfl.common.time_units import DAY_S
 from gossipfl.common.vocabulary.ids import names_row_number
 from gossipfl.common.vocabulary.names import name_key
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.counts import ONE_WAY
 from gossipfl.data.cells.wallclock import are_daily, are_dates, has_no_dates
 from gossipfl.data.cells.words import FLAG_PAIRS

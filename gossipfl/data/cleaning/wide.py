@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.date_parts import NUMBERED_PERIOD
+from gossipfl.common.vocabulary.times import NUMBERED_PERIOD
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.times import parse_times
 from gossipfl.data.cells.words import Names

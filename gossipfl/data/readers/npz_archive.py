@@ -14,7 +14,7 @@ from typing import IO
 
 import numpy as np
 
-from gossipfl.common.vocabulary.signals import names_sampling_rate
+from gossipfl.common.vocabulary.quantities import names_sampling_rate
 from gossipfl.data.preprocessing.arrays import Array, Arrays
 from gossipfl.data.readers.faults import unreadable
 from gossipfl.errors import DataError

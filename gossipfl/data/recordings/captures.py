@@ -12,8 +12,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.vocabulary.conditions import names_label
 from gossipfl.common.vocabulary.ids import names_index
-from gossipfl.common.vocabulary.states import names_label
 from gossipfl.common.vocabulary.times import names_signal_time
 from gossipfl.data.cells.positions import position_names, width_in
 from gossipfl.data.cleaning.channels import CLOCK, CONSTANT, TIME, UNUSABLE, counting

@@ -11,8 +11,8 @@ from unicodedata import normalize
 import attrs
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.senders import GROUP_COLUMNS
-from gossipfl.common.vocabulary.states import LABEL_COLUMNS
+from gossipfl.common.vocabulary.conditions import LABEL_COLUMNS
+from gossipfl.common.vocabulary.ids import GROUP_COLUMNS
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key

@@ -10,8 +10,8 @@ from pathlib import Path, PurePosixPath
 from typing import Final
 from unicodedata import normalize
 
-from gossipfl.common.vocabulary.senders import names_file
-from gossipfl.common.vocabulary.states import names_classes
+from gossipfl.common.vocabulary.conditions import names_classes
+from gossipfl.common.vocabulary.ids import names_file
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.endings import is_audio
 from gossipfl.data.readers.faults import file_errors

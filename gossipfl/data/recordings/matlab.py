@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.vocabulary.signals import names_sampling_rate
+from gossipfl.common.vocabulary.quantities import names_sampling_rate
 from gossipfl.data.recordings.wav import CHANNELS_MAX
 from gossipfl.data.table import Table, number_column
 from gossipfl.errors import DataError

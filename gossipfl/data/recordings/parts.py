@@ -11,7 +11,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
-from gossipfl.common.vocabulary.states import names_label
+from gossipfl.common.vocabulary.conditions import names_label
 from gossipfl.data.cells.positions import name_at
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.labels import label_key, labels_of

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.signals import sensor_in
+from gossipfl.common.vocabulary.quantities import sensor_in
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import SOURCES_MAX

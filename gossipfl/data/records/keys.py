@@ -5,19 +5,18 @@ from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, Literal
 
-from gossipfl.common.vocabulary.ids import may_name_message_id, names_message_id
+from gossipfl.common.vocabulary.ids import may_name_message_id, names_message_id, names_origin
+from gossipfl.common.vocabulary.layouts import (
+    names_log,
+    names_settings,
+)
 from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.privacy import names_secret
 from gossipfl.common.vocabulary.quantities import (
     final_quantity,
     glued_unit,
     has_phases,
     names_length,
-)
-from gossipfl.common.vocabulary.secrets import names_secret
-from gossipfl.common.vocabulary.senders import names_origin
-from gossipfl.common.vocabulary.settings import (
-    names_log,
-    names_settings,
 )
 from gossipfl.common.vocabulary.times import names_stamp, names_unix_time
 from gossipfl.data.cells.units import find_unit, unit_of_name

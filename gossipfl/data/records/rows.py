@@ -22,7 +22,7 @@ from typing import Final
 from attrs import Factory, define, frozen
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.vocabulary.senders import IN_LINES
+from gossipfl.common.vocabulary.ids import IN_LINES
 from gossipfl.data.cells.content import content_of, is_plain
 from gossipfl.data.cells.moments import is_time
 from gossipfl.data.cells.units import find_unit

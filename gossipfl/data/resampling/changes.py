@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.listing import count_of, first_names
 from gossipfl.common.time_units import HOUR_S
-from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
+from gossipfl.common.vocabulary.layouts import key_of_quantity, key_of_value
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.wallclock import usual_step

@@ -9,19 +9,20 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.diagnostics import names_diagnostic, names_logger
+from gossipfl.common.vocabulary.conditions import names_switch
+from gossipfl.common.vocabulary.kinds import (
+    names_amount,
+    names_diagnostic,
+    names_flow,
+    names_logger,
+    names_rate,
+    names_store,
+    names_total,
+)
 from gossipfl.common.vocabulary.quantities import (
     may_name_angle,
     names_direction,
     names_measurement,
-)
-from gossipfl.common.vocabulary.states import names_switch
-from gossipfl.common.vocabulary.totals import (
-    names_amount,
-    names_flow,
-    names_rate,
-    names_store,
-    names_total,
 )
 from gossipfl.data.cells.unit_table import METERED
 from gossipfl.data.cells.units import quantity_of, stated_unit, suggested_unit, unit_of_name

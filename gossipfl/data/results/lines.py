@@ -9,8 +9,8 @@ import numpy as np
 
 from gossipfl.common.arrays import Mask
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.long_tables import may_name_quantity, names_quantity
-from gossipfl.common.vocabulary.senders import names_machine, names_no_machine
+from gossipfl.common.vocabulary.ids import names_machine, names_no_machine
+from gossipfl.common.vocabulary.layouts import may_name_quantity, names_quantity
 from gossipfl.data.cells.machines import belongs, is_of_sibling
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.table import Column

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from gossipfl.common.vocabulary.validity import marks_invalid
+from gossipfl.common.vocabulary.answers import marks_invalid
 from gossipfl.data.readers.text.remarks import is_comment
 from gossipfl.data.table import Column
 

@@ -6,7 +6,7 @@ import attrs
 import numpy as np
 
 from gossipfl.common.vocabulary.names import name_key
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.units import DEGREES, conversion, measures_time, stated_unit, unit_of_name
 from gossipfl.data.cleaning.survey import Finding
 from gossipfl.data.preprocessing.labels import labels_of, one_spelling

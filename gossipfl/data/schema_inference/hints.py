@@ -7,7 +7,7 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.senders import names_source
+from gossipfl.common.vocabulary.ids import names_source
 from gossipfl.data.cells.zones import utc_offsets
 from gossipfl.data.cleaning.increases import is_total
 from gossipfl.data.cleaning.survey import TOTAL, Finding

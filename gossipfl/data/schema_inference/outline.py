@@ -1,6 +1,6 @@
 """Describes the columns of a table, so that an operator can define a model without its rows.
 
-An outline holds only what may leave an unprotected device. See `vocabulary/people.py` for texts,
+An outline holds only what may leave an unprotected device. See `vocabulary/privacy.py` for texts,
 and `cleaning/left_out.py` for columns. Offers and requests are made from outlines, after
 `cluster/hiding.py` has given their texts opaque names.
 """
@@ -14,7 +14,7 @@ from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.common.vocabulary.names import without_unit
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.units import conversion, find_unit, unit_of_name
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.identifiers import has_identifiers, is_personal

@@ -7,8 +7,8 @@ import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array, IndexArray
-from gossipfl.common.vocabulary.senders import names_recording
-from gossipfl.common.vocabulary.signals import names_signal
+from gossipfl.common.vocabulary.ids import names_recording
+from gossipfl.common.vocabulary.quantities import names_signal
 from gossipfl.common.vocabulary.times import SERIES_STEPS
 from gossipfl.data.cells.positions import width_in
 from gossipfl.data.cleaning.identifiers import has_identifiers

@@ -10,10 +10,9 @@ from attrs import frozen
 from gossipfl.common.files import read_bytes
 from gossipfl.common.local_time import local_time
 from gossipfl.common.vocabulary.answers import flag_of
-from gossipfl.common.vocabulary.conditions import denies_fault
-from gossipfl.common.vocabulary.fault_logs import HEADINGS, places_of
+from gossipfl.common.vocabulary.conditions import denies_fault, names_verdict
+from gossipfl.common.vocabulary.layouts import HEADINGS, places_of
 from gossipfl.common.vocabulary.names import key_of
-from gossipfl.common.vocabulary.states import names_verdict
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.spreadsheets import without_marks, write_rows
 from gossipfl.data.readers.text.written import read_rows

@@ -4,7 +4,7 @@ import re
 from typing import Any, Final
 
 from gossipfl.common.addresses import COMMAND, NETWORK_CAMERAS, Address
-from gossipfl.common.vocabulary.secrets import may_name_secret
+from gossipfl.common.vocabulary.privacy import may_name_secret
 
 _NUMBER_OR_SWITCH: Final = re.compile(r"(?i)true|false|[-+]?[\d.]{1,12}(e[-+]?\d+)?")
 _LOGIN_OR_QUERY: Final = re.compile(r"[@?]")

@@ -12,7 +12,7 @@ from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.carrying import hidden_widths
 from gossipfl.cluster.draft import CONTINUAL
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.opaque_texts import is_opaque, known_form
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat

@@ -21,7 +21,7 @@ from gossipfl.cluster.privacy.scales import (
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.config import NodeConfig
 from gossipfl.data.cleaning.timeline import order
 from gossipfl.data.format import PLAIN

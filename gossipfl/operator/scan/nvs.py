@@ -8,7 +8,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Final
 
-from gossipfl.common.vocabulary.secrets import may_name_secret
+from gossipfl.common.vocabulary.privacy import may_name_secret
 
 PAGE_BYTES: Final = 4096
 _ENTRY_BYTES: Final = 32

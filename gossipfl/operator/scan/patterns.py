@@ -14,7 +14,7 @@ from typing import Any, Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.common.vocabulary.secrets import IN_FILES
+from gossipfl.common.vocabulary.privacy import IN_FILES
 from gossipfl.errors import ConfigError
 from gossipfl.operator.scan.nvs import PAGE_BYTES, find_in_page
 from gossipfl.protocol.devices.keys import read_code

@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 from gossipfl.common.addresses import ESCAPE, PATH_SECRET, Address, is_camera_secret, parse_option
 from gossipfl.common.suggestion import find_closest
-from gossipfl.common.vocabulary.secrets import CAMERA_USERS
+from gossipfl.common.vocabulary.privacy import CAMERA_USERS
 from gossipfl.errors import ConfigError
 
 PASSWORD_VARIABLE: Final = "GOSSIPFL_CAMERA_PASSWORD"

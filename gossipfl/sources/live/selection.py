@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from typing import Final
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.kinds import names_diagnostic
 from gossipfl.common.vocabulary.names import name_words
 from gossipfl.common.vocabulary.quantities import names_direction
 from gossipfl.data.cells.machines import UNNAMED, belongs, is_of_sibling, without_machine

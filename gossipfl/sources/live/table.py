@@ -9,7 +9,7 @@ import msgpack
 from attrs import Factory, evolve, frozen
 
 from gossipfl.common.vocabulary.names import name_key, name_words
-from gossipfl.common.vocabulary.secrets import mentions_secret
+from gossipfl.common.vocabulary.privacy import mentions_secret
 from gossipfl.data.cells.machines import front_end_of
 from gossipfl.data.cells.units import scale_between
 from gossipfl.data.readers.recorded import TIME

@@ -7,8 +7,8 @@ from typing import Final
 import attrs
 from attrs import define
 
+from gossipfl.common.vocabulary.conditions import names_mode, names_occurrence, sense_of_name
 from gossipfl.common.vocabulary.quantities import suggests_measurement
-from gossipfl.common.vocabulary.states import names_mode, names_occurrence, sense_of_name
 from gossipfl.data.cells.words import MISSING_NUMBERS
 from gossipfl.data.records.keys import SECRET, unit_of_key, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, read_value, sample_of

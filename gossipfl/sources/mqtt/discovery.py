@@ -10,8 +10,8 @@ from typing import Any, Final
 
 import attrs
 
-from gossipfl.common.vocabulary.causes import names_setpoint
-from gossipfl.common.vocabulary.states import sense_of_name
+from gossipfl.common.vocabulary.conditions import sense_of_name
+from gossipfl.common.vocabulary.kinds import names_setpoint
 from gossipfl.data.cells.senses import sense_of_class
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.records.documents.leaves import VALUES_MAX

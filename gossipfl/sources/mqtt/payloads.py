@@ -5,7 +5,7 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any, Final
 
-from gossipfl.common.vocabulary.settings import names_prose
+from gossipfl.common.vocabulary.layouts import names_prose
 from gossipfl.data.records.documents.layouts import is_moment, sample_keys, time_key, unix_seconds
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.values import LeftOut

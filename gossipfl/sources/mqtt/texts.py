@@ -9,7 +9,7 @@ from urllib.parse import unquote_plus
 
 from attrs import frozen
 
-from gossipfl.common.vocabulary.settings import names_prose
+from gossipfl.common.vocabulary.layouts import names_prose
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.records.documents.layouts import Batch
 from gossipfl.data.records.documents.leaves import VALUES_MAX, joined

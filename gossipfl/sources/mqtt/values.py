@@ -8,7 +8,7 @@ from typing import Final
 
 import attrs
 
-from gossipfl.common.vocabulary.validity import reports_failure
+from gossipfl.common.vocabulary.answers import reports_failure
 from gossipfl.data.records.documents.identities import Identities
 from gossipfl.data.records.documents.layouts import is_bad_quality
 from gossipfl.data.records.documents.leaves import TOO_MANY, Leaves, Rules, flatten, joined

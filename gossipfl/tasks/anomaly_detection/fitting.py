@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Mask
-from gossipfl.common.vocabulary.positions import is_coordinate
+from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.machines import sway_of
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema

@@ -6,7 +6,7 @@ from typing import Final
 import attrs
 import numpy as np
 
-from gossipfl.common.vocabulary.states import names_condition
+from gossipfl.common.vocabulary.conditions import names_condition
 from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.survey import Finding, is_flag, survey, used_words
 from gossipfl.data.cleaning.timeline import Timeline

@@ -8,10 +8,9 @@ import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.causes import names_demand, names_weather
 from gossipfl.common.vocabulary.conditions import names_mishap
+from gossipfl.common.vocabulary.kinds import names_counter, names_demand, names_weather
 from gossipfl.common.vocabulary.names import without_unit
-from gossipfl.common.vocabulary.totals import names_counter
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.increases import is_never_counted

@@ -13,7 +13,7 @@ from attrs import frozen
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.common.arrays import Float32Array
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.states import names_condition
+from gossipfl.common.vocabulary.conditions import names_condition
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Arrays

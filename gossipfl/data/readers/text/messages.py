@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 from attrs import define, field
 
 from gossipfl.common.listing import first_names
-from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.kinds import names_diagnostic
 from gossipfl.common.vocabulary.names import name_key
 from gossipfl.common.vocabulary.quantities import quantities_in
 from gossipfl.common.vocabulary.times import MESSAGE_TIMES

@@ -14,14 +14,14 @@ from typing import Any, Final
 
 from attrs import define, field
 
-from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
-from gossipfl.common.vocabulary.secrets import names_secret
-from gossipfl.common.vocabulary.senders import (
+from gossipfl.common.vocabulary.ids import (
     names_any_stream,
     names_header,
     names_item,
     names_sender,
 )
+from gossipfl.common.vocabulary.layouts import key_of_quantity, key_of_value
+from gossipfl.common.vocabulary.privacy import names_secret
 from gossipfl.data.records.documents.layouts import UNITS, time_key, value_key
 from gossipfl.data.records.documents.turns import (
     PROBATION,

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
-from gossipfl.common.vocabulary.long_tables import names_value
+from gossipfl.common.vocabulary.answers import means_unread, names_air
+from gossipfl.common.vocabulary.layouts import names_value
 from gossipfl.common.vocabulary.times import names_sample_time
-from gossipfl.common.vocabulary.validity import means_unread, names_air
 from gossipfl.data.cells.units import find_unit, quantity_of
 from gossipfl.data.records.keys import TIME, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity, canonical_unit, read_value

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from attrs import define, field
 
-from gossipfl.common.vocabulary.diagnostics import names_diagnostic
-from gossipfl.common.vocabulary.validity import names_explanation
+from gossipfl.common.vocabulary.answers import names_explanation
+from gossipfl.common.vocabulary.kinds import names_diagnostic
 from gossipfl.data.records.documents.identities import Identities, as_label
 from gossipfl.data.records.documents.layouts import (
     LIST_MAX,

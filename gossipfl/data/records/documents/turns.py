@@ -6,15 +6,15 @@ from typing import Any, Final, Literal
 
 from attrs import define, field
 
-from gossipfl.common.vocabulary.names import name_words
-from gossipfl.common.vocabulary.quantities import suggests_measurement
-from gossipfl.common.vocabulary.senders import (
+from gossipfl.common.vocabulary.ids import (
     may_name_sender,
     names_address,
     names_no_sender,
     names_sender,
     names_sender_or_reading,
 )
+from gossipfl.common.vocabulary.names import name_words
+from gossipfl.common.vocabulary.quantities import suggests_measurement
 from gossipfl.data.records.keys import LOG, SETTING, TIME, why_no_reading
 from gossipfl.data.records.values import read_value
 

@@ -8,8 +8,8 @@ from typing import Final
 
 from attrs import define
 
+from gossipfl.common.vocabulary.ids import IN_LINES, SENSOR_TITLES
 from gossipfl.common.vocabulary.names import name_words
-from gossipfl.common.vocabulary.senders import HEADINGS, IN_LINES
 from gossipfl.data.records.documents.leaves import joined
 from gossipfl.data.records.lines.values import Field
 from gossipfl.data.records.readings import Readings
@@ -21,7 +21,7 @@ WINDOW = 12
 TURNS_MAX = 6
 _HEADING: Final = re.compile(
     r"(?:Chip: )?([\w.-]+-(?:isa|acpi|pci|i2c|spi|virtual|hid|scsi|mdio)-[\da-f-]+)"  # lm-sensors
-    rf"|((?i:{HEADINGS}) ?#?\d\d?):?"
+    rf"|((?i:{SENSOR_TITLES}) ?#?\d\d?):?"
     r"|ROM =((?: [\dA-F]{1,2}){8})"  # 1-Wire
     r"|([A-Z][\w ()%°/]{0,30}[\w)]) ?[:=]"
 )

@@ -11,8 +11,8 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Final, NamedTuple
 
+from gossipfl.common.vocabulary.conditions import names_state
 from gossipfl.common.vocabulary.names import split_unit
-from gossipfl.common.vocabulary.states import names_state
 from gossipfl.data.cells.units import find_unit, quantity_of
 from gossipfl.data.records.keys import why_no_reading
 from gossipfl.data.records.lines.logs import MOMENT

@@ -9,7 +9,7 @@ from functools import lru_cache, partial
 from typing import Final
 
 from gossipfl.common.addresses import Address
-from gossipfl.common.vocabulary.long_tables import key_of_quantity
+from gossipfl.common.vocabulary.layouts import key_of_quantity
 from gossipfl.common.vocabulary.times import names_clock
 from gossipfl.data.records.documents.leaves import joined, report_document, report_limit
 from gossipfl.data.records.documents.loading import INVALID, TOO_DEEP, load_json

@@ -8,7 +8,7 @@ from functools import lru_cache
 from itertools import chain
 from typing import Final, NamedTuple
 
-from gossipfl.common.vocabulary.signals import names_axis, names_sampling_rate
+from gossipfl.common.vocabulary.quantities import names_axis, names_sampling_rate
 from gossipfl.common.vocabulary.times import names_line_counter
 from gossipfl.data.cells.content import is_plain
 from gossipfl.data.cells.words import distinct_names

@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from gossipfl.common.vocabulary.long_tables import key_of_quantity, key_of_value
+from gossipfl.common.vocabulary.layouts import key_of_quantity, key_of_value
 from gossipfl.common.vocabulary.names import name_words
 from gossipfl.data.records.lines.pairs import named
 from gossipfl.data.records.lines.values import NUMBER, Field, is_unit, unit_name

@@ -3,7 +3,7 @@
 import re
 from typing import Final, NamedTuple
 
-from gossipfl.common.vocabulary.validity import means_failed
+from gossipfl.common.vocabulary.answers import means_failed
 from gossipfl.data.cells.units import conversion, find_unit
 from gossipfl.data.records.readings import Value
 from gossipfl.data.records.values import LeftOut, read_value

@@ -19,7 +19,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.common.time_units import DAY_S
-from gossipfl.common.vocabulary.diagnostics import names_diagnostic
+from gossipfl.common.vocabulary.kinds import names_diagnostic
 from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.positions import name_at

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Final
 
-from gossipfl.common.vocabulary.causes import names_setpoint
+from gossipfl.common.vocabulary.kinds import names_setpoint
 from gossipfl.data.readers.text.messages import COMMANDS
 from gossipfl.data.records.documents.loading import load_json
 from gossipfl.data.records.values import canonical_unit

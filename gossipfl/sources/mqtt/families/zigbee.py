@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from attrs import evolve
 
-from gossipfl.common.vocabulary.causes import names_setpoint
+from gossipfl.common.vocabulary.kinds import names_setpoint
 from gossipfl.data.cells.senses import sense_of_class
 from gossipfl.data.records.documents.leaves import VALUES_MAX
 from gossipfl.data.records.values import canonical_unit

@@ -1,14 +1,14 @@
-"""Do the texts of a column name people, companies or single things? They stay on their device.
+"""Does a name or a text show a person, a position or a secret? These stay on their device.
 
-Materials, modes and states are not among them. A wrong guess in one direction costs an input and
-gives a note, and in the other it discloses a name. So a single such text decides for its column.
+A wrong guess in one direction costs an input and gives a note, and in the other it discloses
+something. So the less a wrong yes costs, the more names a question takes.
 """
 
 import re
 from collections.abc import Iterable
 from typing import Final
 
-from gossipfl.common.vocabulary.names import name_key, name_words
+from gossipfl.common.vocabulary.names import ends_with, has_word, name_key, name_words
 
 
 def _any_of(*groups: str) -> str:
@@ -117,9 +117,29 @@ _LIKELY: Final = re.compile(
 # Longer texts are no states anyway, and the patterns take longer for them.
 _TEXT_MAX: Final = 120
 
+# Numbers alone do not show a position: a northing that jitters looks like a precise frequency.
+COORDINATES: Final = (
+    r"(?:lat|latitude|lon|lng|longitude|northing|easting|utm|ecef|coord|coordinate)[si]?\d*"
+    r"|long$|breitengrad|l(?:ä|ae)ngengrad|hochwert|rechtswert"
+)
+is_coordinate: Final = has_word(COORDINATES)
+
+# The parameters in which cameras take their login.
+CAMERA_USERS: Final = frozenset(("user", "usr", "username", "loginuse"))
+CAMERA_SECRETS: Final = ("pwd", "pass", "passwd", "password", "loginpas", "token")
+# The Wi-Fi driver of ESP-IDF stores passwords as `sta.pswd`, and keys as `sta.pmk`.
+_PARTS: Final = "pwd|pswd|psk|pmk|token|secret|credential|private"
+# How the name of a setting ends. `scan` reports each one, so it takes only sure words.
+IN_FILES: Final = rb"passw(?:or)?d|passphrase|psk|secret|token|api_?key"
+
+_ends_with_secret: Final = ends_with(
+    r"(?:pass ?(?:word|wd|key|phrase|code)|pwd|pswd|psk|(?:access|auth)?token|secret"
+    r"|credentials?|(?:api|app|nwk)?s?key|authorization)(?: \d+)*"
+)
+
 
 def seem_personal(name: str, cells: Iterable[str]) -> bool:
-    """Whether these texts of a column with this name do."""
+    """Whether a column names people, companies or single things. One such text decides."""
     texts = {name_key(text[:_TEXT_MAX]) for text in cells}
     says_personal = _judge_name(name)
     if says_personal or any(_SURE.search(text) for text in texts if not text.isalpha()):
@@ -142,3 +162,20 @@ def _judge_name(name: str) -> bool | None:
         if _GENERAL.fullmatch(word):
             return False
     return True if words and words[-1] in _NAMING else None
+
+
+def names_secret(key: str) -> bool:
+    """Whether a value of a message is no reading, but a secret.  key: dots part its levels."""
+    *before, last = key.split(".")
+    return _ends_with_secret(f"{before[-1]} {last}" if before and last.isdigit() else last)
+
+
+def may_name_secret(name: str) -> bool:
+    """Whether a setting is to be stored as a secret. `key` and `authority` name files."""
+    pattern = rf"(?i){_PARTS}|pass(?!es)|api_?key|.key$|^(?:auth|pw|pin)$"
+    return re.search(pattern, name) is not None
+
+
+def mentions_secret(text: str) -> bool:
+    """Whether a name with its value is better not shown."""
+    return re.search(rf"(?i){_PARTS}|pass|key|auth|://.*@", text) is not None
