@@ -13,3 +13,5 @@ PIECES_MAX: Final = 64
 CALL_BYTES_MAX: Final = 256 * 1024
 # Labelled rows for a first model. Its input statistics need ten training rows.
 LESSONS_MIN: Final = 12
+# Rows after which a machine has shown which sensors it has.
+SETTLED_ROWS: Final = 30

@@ -227,6 +227,12 @@ class JobContext(Context):
         return sum((Counter(each.unknown) for each in self.job.rows.values()), Counter())
 
     @property
+    def adds_novelties(self) -> bool:
+        """Whether the cluster adds the new classes and readings of lessons by itself."""
+        grows = self.definitions is not None and self.definitions.grows
+        return grows and self.agreement.protection.is_plain("texts")
+
+    @property
     def class_command(self) -> str:
         """The command that adds `unknown_classes`, or "" unless a protection hides their names."""
         manifest = self.job.manifest

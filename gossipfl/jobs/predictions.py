@@ -244,6 +244,8 @@ class Predictions:
                 if learner is None or self._answering.fixed
                 else self.task.observe(learner, now_s)
             )
+        if self._read_with is not None and self._read_with.taught.ends_with_typed:
+            return None  # an example that the owner has typed is not the machine's state
         models = self._answering.snapshot()
         choose = partial(models.answering, context.agreement)
         if self.task.can_accept:

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from gossipfl.data.results.marks import Mark
     from gossipfl.data.results.matching import Key, Result
 
+# Begins the ids that the page makes for its Undo. The owner never sees them.
+OF_PAGE: Final = "gossipfl-page-"
 # The newest lessons whose `lesson_time` is in `Taught.stated`, at least.
 STATED_KEPT: Final = 4096
 # The same for `Taught.find_times`. A store keeps this many.
@@ -40,12 +42,16 @@ class Taught:
     """called_s: Unix time of the last call that has brought a row, since the job began.
 
     novel: number of lessons since then with a column or a text that the model lacks.
+    typed_novel: those of them that are from the page.
+    ends_with_typed: whether the newest row of a node without a log is a lesson from the page.
     stated: the newest times of `note_dated`, for quick look-ups.
     marks: of all lessons by these moments, only in private clusters.
     """
 
     called_s: float | None = None
     novel: int = 0
+    typed_novel: int = 0
+    ends_with_typed: bool = False
     stated: dict[float, float] = Factory(dict)
     marks: "dict[float, Mark]" = Factory(dict)
     _dated: array[float] = Factory(lambda: array("d"))  # moments and times, alternating
@@ -57,6 +63,12 @@ class Taught:
     def unknown(self) -> Counter[str]:
         """See `Folder.unknown`."""
         return +Counter(dict(self._counts))  # another thread can change it
+
+    @property
+    def typed_unknown(self) -> set[str]:
+        """Those of `unknown` that a lesson from the page has."""
+        lacks = self._lacks.copy().items()  # another thread can change it
+        return {lack.label for (_, _, name), lack in lacks if name.startswith(OF_PAGE)}
 
     def note_dated(self, times: Mapping[float, float]) -> None:
         """times: the `lesson_time` of lessons, by the moments of their rows, where these differ."""

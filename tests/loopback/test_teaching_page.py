@@ -1,12 +1,14 @@
 """An owner teaches a real node from nothing, with only its page in a real browser."""
 
 import json
+import threading
 from contextlib import asynccontextmanager
 
 import pytest
 import trio
 
 import gossipfl
+from gossipfl.node import device
 from tests.equipment.mosquitto import free_port
 from tests.monitoring.page.browser import PROGRAM, open_browser
 from tests.monitoring.page.client import ask
@@ -15,6 +17,12 @@ pytestmark = [pytest.mark.long, pytest.mark.skipif(PROGRAM is None, reason="no C
 
 QUICK = {"listen": "127.0.0.1:0", "mdns": False, "interval_s": 0.2}
 LISTED = "[...document.querySelectorAll('#lessons strong')].map((each) => each.textContent)"
+FIELDS = "[...document.querySelectorAll('#readings [name]')].map((x) => [x.name, x.value])"
+NOTE_TOPS = """{
+  window.tops = [];
+  const top = document.querySelector('#summary');
+  new MutationObserver(() => tops.push(top.textContent)).observe(top, { childList: true });
+}"""
 # The next reply to a lesson is lost after the node has stored it.
 LOSE_REPLY = """{
   const usual = fetch;
@@ -33,8 +41,8 @@ NOTE_LOSSES = """{
 
 
 @asynccontextmanager
-async def running(folder, port, target):
-    node = gossipfl.Node(folder / "state", target=target, page=str(port), **QUICK)
+async def running(folder, port, target, **settings):
+    node = gossipfl.Node(folder / "state", target=target, page=str(port), **QUICK, **settings)
     await trio.to_thread.run_sync(node.start)
     try:
         yield node
@@ -74,6 +82,22 @@ async def name_reading(tab, name, value):
     await fill(tab, ".added:last-child label:last-child input", value)
 
 
+async def read(tab, selector):
+    return await tab.run(f"document.querySelector('{selector}').textContent")
+
+
+async def teach_first_lessons(tab):
+    """Only the second reading, `air`, matters. The twelfth lesson has an open window."""
+    await name_reading(tab, "window", "closed")
+    await click(tab, "#readings > button")
+    await name_reading(tab, "air", "3 °C")
+    await teach(tab, "ok")
+    await tab.wait("!document.querySelector('.added')")
+    for place, air in enumerate((4, 25, 2, 27, 5, 22, 1, 29, 6, 24, 26)):
+        window = "closed" if place % 3 == 2 else "open"
+        await teach(tab, "clogged" if air > 15 else "ok", window=window, air=f"{air} °C")
+
+
 async def read_curves(port):
     fleet = json.loads((await ask(port, "/fleet")).text)
     (name,) = fleet["order"]
@@ -104,8 +128,7 @@ async def test_classes_are_taught_from_nothing_on_a_phone(tmp_path):
         await name_reading(tab, "door", 1)
         receipt = await teach(tab, new_class, air=60)
         assert receipt.startswith(f"Stored {new_class}")
-        assert "It is stored, and waits" in receipt
-        assert "`" not in receipt
+        await see(tab, "#trial-answer", f"class {new_class} yet. It needs 4 more lessons with it.")
         await tab.open(f"http://127.0.0.1:{port}/?again")
         await see(tab, "#teach .actions", new_class)
         await see(tab, "#lessons li", "air 60door 1")
@@ -153,3 +176,98 @@ async def test_each_press_is_one_lesson_that_can_be_undone_after_a_restart(tmp_p
                 json_only = {"content_type": "application/json"}
                 assert (await ask(port, path, "POST", b"{}", **json_only)).status == 403
                 assert (await ask(port, path)).status == 405
+
+
+async def test_the_form_keeps_what_was_typed_when_the_first_model_comes(tmp_path, monkeypatch):
+    may_compile = threading.Event()
+    monkeypatch.setattr(device, "compile_model", lambda *_: may_compile.wait())
+    port = free_port()
+    async with running(tmp_path, port, "state"), open_browser() as tab:
+        try:
+            await tab.open(f"http://127.0.0.1:{port}/")
+            assert (await read(tab, "#summary")).endswith(" has not begun to learn.")
+            assert "well" not in await read(tab, "#summary")
+            await see(tab, "#trial-answer", "it needs 12 more lessons")
+            assert await teach(tab, "ok") == "Type at least one reading."
+            await teach_first_lessons(tab)
+            await see(tab, "#trial-answer", "The model is being made")
+            assert "12 stored" in await read(tab, "#lessons h3")
+        finally:
+            may_compile.set()
+        await see(tab, "#trial output", "clogged")
+        await see(tab, ".curves", "air")  # they come with the first definition
+        assert await tab.run(FIELDS) == [["window", "open"], ["air", "26 °C"]]
+        assert (await teach(tab, "ok", window="closed", air="6 °C")).startswith("Stored ok")
+        assert await teach(tab, "ok", air="chilly") == "air: must be a number, or empty"
+
+        await tab.open(f"http://127.0.0.1:{port}/?again")
+        await see(tab, "#readings [name=window]", "closedopen")
+
+
+async def test_new_classes_and_readings_are_counted_down_and_leave_the_top_alone(tmp_path):
+    port = free_port()
+    async with running(tmp_path, port, "state") as node, open_browser() as tab:
+        await tab.resize(360, 900)
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await tab.run(NOTE_TOPS)
+        await teach_first_lessons(tab)
+        await see(tab, ".curves", "air")
+        await see(tab, "#trial output", "clogged")
+
+        for missing in (4, 3, 2, 1):
+            assert "waits" not in await teach(tab, "frozen", air=-60 - missing)
+            await see(tab, "#trial-answer", f"class frozen yet. It needs {missing} more lesson")
+        status = await trio.to_thread.run_sync(node.status)
+        assert (status["problems"], status["predictions"]) == ([], [])
+        await teach(tab, "frozen", air=-60)
+        await tab.wait(
+            "!document.querySelector('#trial-answer').textContent.includes('frozen yet')"
+        )
+
+        await click(tab, "#readings > button")
+        await name_reading(tab, "vibration", 0.3)
+        for missing in range(12, 0, -1):
+            air = missing * 7 % 30
+            await teach(tab, "clogged" if air > 15 else "ok", air=air, vibration=air % 4 + 0.5)
+            await see(tab, "#trial-answer", f"use vibration yet. It needs {missing} more lesson")
+        await teach(tab, "ok", air=3, vibration=0.25)
+        await see(tab, "#trial-answer ul", "vibration")
+        assert [name for name, _ in await tab.run(FIELDS)] == ["window", "air", "vibration"]
+        assert [top for top in await tab.run("tops") if "clogged" in top or "class" in top] == []
+        assert await tab.find_small_controls() == []
+
+
+async def test_undo_keeps_the_focus_and_can_be_repeated(tmp_path):
+    port = free_port()
+    async with running(tmp_path, port, "heat"), open_browser() as tab:
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await name_reading(tab, "air", 3)
+        await teach(tab, 21)
+        await see(tab, "#lessons h3", "1 stored")
+        async with open_browser() as other:
+            await other.open(f"http://127.0.0.1:{port}/")
+            await see(other, "#lessons h3", "1 stored")
+            await other.run("document.querySelector('#lessons button').focus()")
+            await other.press("Enter", 13)
+            await other.wait("document.querySelector('#lessons').hidden")
+            assert await other.run("document.activeElement.id") == "receipt"
+        await click(tab, "#receipt button")
+        await tab.wait("!document.querySelector('#receipt').textContent.startsWith('Stored')")
+        assert (await read(tab, "#receipt")).startswith("Withdrawn: 21")
+
+
+async def test_a_long_name_fits_below_its_axis(tmp_path):
+    name = "Temperature_of_the_Air_at_the_Inlet_of_the_Second_Compressor_in_Hall_B"
+    log = tmp_path / "log.csv"
+    log.write_text(
+        f"{name},heat\n" + "".join(f"{x * 7 % 31},{x * 7 % 31 / 2}\n" for x in range(300))
+    )
+    port = free_port()
+    async with running(tmp_path, port, "heat", data=log), open_browser() as tab:
+        await tab.resize(360, 900)
+        await tab.open(f"http://127.0.0.1:{port}/")
+        title = "[...document.querySelectorAll('.plot .axis')].at(-1)"
+        await tab.wait(title)
+        box = await tab.run(f"{title}.getBoundingClientRect().toJSON()")
+        frame = await tab.run(f"{title}.ownerSVGElement.getBoundingClientRect().toJSON()")
+        assert frame["left"] <= box["left"] < box["right"] <= frame["right"]

@@ -38,7 +38,7 @@ Marks = Mapping[str, tuple[bool, int, str]]
 
 def draw_headline(headline: Headline) -> Group:
     """The top of the page: each concern with its advice below it, and an empty line."""
-    lines = [Text(headline.well, "bold green")]
+    lines = [Text(headline.well, "bold green"), Text(headline.wait, "bold")]
     for concern in headline.concerns:
         lines.append(Text(concern.text, "bold red" if concern.is_urgent else "bold yellow"))
         lines.append(Text(concern.advice and f"  {concern.advice}"))

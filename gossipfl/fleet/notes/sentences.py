@@ -180,7 +180,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     ),
     "state.volatile": _problem("Warning: {problem}.", "{advice}."),
     "state.stored": Sentence("The disk accepts data again. The state is stored."),
-    "data.opened": Sentence("Opened {path} with {rows} rows.", about=("path",)),
+    "data.opened": Sentence("Opened {path}, which gives {rows} examples.", about=("path",)),
     "app.large": Sentence("This model needs {needs}."),
     "weights.fetched": Sentence("Got the first weights from the neighbours."),
     "app.opened": Sentence("Opened the app {app} with {rows} rows.", about=("app",)),

@@ -14,9 +14,8 @@ from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.limits import UNFIT, Refusal
 from gossipfl.jobs.calls.requests import Truth, read_truth
 from gossipfl.sources.lessons.results.store import NAMELESS, ResultStore
+from gossipfl.sources.taught import OF_PAGE
 
-# Begins the ids that the page makes for its Undo. The owner never sees them.
-OF_PAGE: Final = "gossipfl-page-"
 # Seconds by which two ways of writing one time can differ.
 ROUNDING_S: Final = 1e-6
 

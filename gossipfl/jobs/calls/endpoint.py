@@ -14,7 +14,7 @@ from typing import Any, Final
 from gossipfl.data.preprocessing.named_rows import Row
 from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
-from gossipfl.jobs.calls.by_time import OF_PAGE, TimedLessons
+from gossipfl.jobs.calls.by_time import TimedLessons
 from gossipfl.jobs.calls.lessons import (
     Remarks,
     Wait,
@@ -46,8 +46,10 @@ from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.calls.with_model import WithModel
 from gossipfl.jobs.calls.without_model import WithoutModel
 from gossipfl.jobs.running import RunningJob
+from gossipfl.sources.taught import OF_PAGE
 
 LEFT_OUT: Final = "See `gossipfl status`, and withdraw the lessons that are wrong"
+PREPARING: Final = "the model is being made. This can take a minute"
 NO_TARGET: Final = (
     "this device does not know its target until it is admitted: give the value apart from the "
     "readings, or start the node with the target's name"
@@ -85,7 +87,11 @@ class Endpoint:
         recent = await self._read_recent()
         wait = stage.find_wait()
         model = stage.describe_plainly() if wait else await self.describe()
-        return recent.complete(model, has_model=wait is None) | {
+        if wait and wait.lessons_missing == 0:  # with 0, the node would hold this reply back
+            wait = Wait(None, PREPARING)
+        definitions = self._context.definitions
+        adds = self._context.adds_novelties and bool(definitions and definitions.may_add_columns)
+        return recent.complete(model, has_model=wait is None, adds_readings=adds) | {
             "explains": wait is None and all(x["importance"] is not None for x in model["inputs"]),
             "time_zone": stage.time_zone,
             "has_log": stage.has_log,
@@ -302,7 +308,10 @@ class Endpoint:
             if lot[0].key in joined.overruled:
                 replies[place]["overruled"] = True
             for result in lot:
-                if lack := joined.waiting.get(result.key):
+                lack = joined.waiting.get(result.key)
+                if lack and lack.label and result.id.startswith(OF_PAGE):
+                    continue  # the form counts down for a new class; a note would go stale
+                if lack:
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
                 elif reason := joined.left_out.get(result.since_s, ""):
                     replies[place]["note"] = f"it is stored, but left out: {reason}. {LEFT_OUT}"

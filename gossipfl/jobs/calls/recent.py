@@ -1,16 +1,21 @@
 """Describes the newest lessons of one machine for the form in which its owner teaches."""
 
+import math
+from collections import Counter
 from collections.abc import Sequence
 from itertools import islice
 from typing import Final
 
+from gossipfl.common.limits import SETTLED_ROWS
 from gossipfl.data.cells.words import Names
+from gossipfl.data.cleaning.sparse import EMPTY_SHARE
 from gossipfl.data.preprocessing.labels import label_key, label_text
 from gossipfl.data.preprocessing.named_rows import MOMENT
+from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.results.matching import Cell, Key, Result
-from gossipfl.jobs.calls.by_time import OF_PAGE
 from gossipfl.jobs.calls.limits import Document, Refusal
 from gossipfl.sources.lessons.results.store import ResultStore
+from gossipfl.sources.taught import OF_PAGE
 
 # The newest lessons that are read from each store, and those of them that are listed.
 READ_MAX: Final = 100
@@ -41,10 +46,11 @@ class RecentLessons:
         """`key` names exactly one. An id or a time can mean several."""
         return [*map(_describe, self._results[:LISTED_MAX])]
 
-    def complete(self, model: Document, *, has_model: bool) -> Document:
+    def complete(self, model: Document, *, has_model: bool, adds_readings: bool) -> Document:
         """A description with the readings and classes that were taught, and that the model lacks.
 
-        `has_classes` is None until the first lesson decides it.
+        `has_classes` is None until the first lesson decides it. `new_classes` and `new_readings`
+        have the lessons that each of these still needs, or 0 if lessons do not decide.
         """
         taught = self._results[::-1]
         if has_model:  # programs also send readings that no model will use
@@ -59,11 +65,29 @@ class RecentLessons:
         by_key: dict[str, str] = {}
         for name in classes:  # "OK" and "ok" are one class
             by_key.setdefault(label_key(name), name)
+        new_classes = [x for x in by_key.values() if x not in model["classes"]]
+        further = _describe_further(taught, model["inputs"])
+        new_readings = [each["name"] for each in further if adds_readings]
         return model | {
-            "inputs": [*model["inputs"], *_describe_further(taught, model["inputs"])],
+            "inputs": [*(_in_taught_words(each, taught) for each in model["inputs"]), *further],
+            "new_classes": self._count_down_classes(new_classes),
+            "new_readings": {name: self._count_down_reading(name) for name in new_readings},
             "classes": [*by_key.values()],
             "has_classes": has_classes,
         }
+
+    def _count_down_classes(self, names: Sequence[str]) -> dict[str, int]:
+        labels = (each.values[0] for each in self._results)
+        counts = Counter(label_key(_as_class(each)) for each in labels if each is not None)
+        return {name: max(0, CLASS_ROWS_MIN - counts[label_key(name)]) for name in names}
+
+    def _count_down_reading(self, name: str) -> int:
+        """Until the machine has settled, and the column is no longer a stray one."""
+        present = sum(name in _cells(each) for each in self._results)
+        needed = max(CLASS_ROWS_MIN, math.ceil((self.count - present) * (1 / EMPTY_SHARE - 1)))
+        if needed > READ_MAX:  # older lessons are not counted
+            return 0
+        return max(0, SETTLED_ROWS - self.count, needed - present)
 
     def remark_on(self, name: str, *, has_classes: bool) -> str:
         """A note on the lesson with this id if it is a copy or its value is unusual, or else ""."""
@@ -124,6 +148,17 @@ def _describe_further(taught: Sequence[Result], inputs: Sequence[Document]) -> l
         describe_reading(name, "text" if isinstance(newest[name], str) else "number")
         for name in islice(further, FURTHER_MAX)
     ]
+
+
+def _in_taught_words(reading: Document, taught: Sequence[Result]) -> Document:
+    """A switch offers the owner's words, such as "open", and not "on"."""
+    if reading["kind"] != "flag":
+        return reading
+    cells = (_cells(lesson).get(reading["name"]) for lesson in taught)
+    words = [cell for cell in cells if isinstance(cell, str)]
+    if len({*words}) < 2:
+        return reading
+    return reading | {"values": sorted({*words}), "example": words[-1]}
 
 
 def _as_class(label: str | float) -> str:

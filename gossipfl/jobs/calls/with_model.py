@@ -47,6 +47,7 @@ from gossipfl.sources.lessons.result_values import NEIGHBOURS, check_value
 from gossipfl.sources.lessons.results.joining import Joined
 from gossipfl.sources.lessons.results.store import ResultStore
 from gossipfl.sources.source import Source
+from gossipfl.sources.taught import OF_PAGE
 
 # A first answer waits for this many rounds, if they take at most these seconds.
 FIRST_ROUNDS: Final = 30
@@ -251,6 +252,7 @@ class WithModel:
         has_more = len(lesson.readings[-1].keys() - {MOMENT}) > len(self._reader.inputs)
         if is_waiting or has_more:
             taught.novel += 1
+            taught.typed_novel += lesson.id.startswith(OF_PAGE)
             self._model.progress.stir()
         assert self._late is not None
         if self._context.definitions is not None:

@@ -22,8 +22,10 @@ from gossipfl.learning.quality import name_rows
 from gossipfl.learning.verdicts import Gain
 from gossipfl.monitoring.page.sentence import describe_faults, make_headline, needs_attention
 from gossipfl.tasks.forecasting.energy import ask_unit, describe_day
+from gossipfl.tasks.forecasting.live import describe_quality
 from gossipfl.tasks.live.deviations import compared, describe_change
 from gossipfl.tasks.live.entities import significant
+from gossipfl.tasks.live.registry import maker_of
 
 # Points of a trend. More are not visible.
 TREND_MAX: Final = 60
@@ -79,6 +81,8 @@ def _describe(device: DeviceView) -> dict[str, Any]:
     for each, prediction in zip(fields["predictions"], device.predictions, strict=True):
         each["probability"] = each["share"]  # its name in openapi.json, and in all other answers
         each["outlook"] = "; ".join(filter(None, (describe_day(prediction), ask_unit(prediction))))
+        each["doubt"] = maker_of(prediction).doubt(prediction)
+        each["quality"] = prediction.ahead and describe_quality(prediction.ahead)
         if prediction.value is None:  # the hours of a forecast are over
             each["ahead"] = None
         each["day"] = [_brief(step) for step in each["day"]]

@@ -109,6 +109,15 @@ def describe_changes(view: FleetView) -> list[str]:
     return found
 
 
+def describe_doubts(view: FleetView) -> list[str]:
+    """A sentence for each `LiveTask.doubt`. A silence says more, so its machine is left out."""
+    doubts: dict[str, list[str]] = {}
+    for device in (each for each in view.devices if not each.is_silent):
+        for doubt in {maker_of(each).doubt(each) for each in device.predictions} - {""}:
+            doubts.setdefault(doubt, []).append(device.name)
+    return [f"{join_names(names)}: {doubt}." for doubt, names in doubts.items()]
+
+
 def describe_silences(view: FleetView) -> list[str]:
     """A sentence for each kind of source, such as "Silence at attic: no new rows since 10:12."."""
     found = []

@@ -13,6 +13,7 @@ from gossipfl.fleet.words import common_since
 from gossipfl.monitoring.page.machines import (
     describe_alarms,
     describe_changes,
+    describe_doubts,
     describe_machines,
     describe_silences,
     describe_words,
@@ -47,16 +48,18 @@ class Headline:
     """concerns: the most important first.  well: a sentence if there are none, otherwise "".
 
     rest: what the other machines and devices do, or "".
+    wait: a sentence in place of `well`, while a device has no model.
     """
 
     concerns: tuple[Concern, ...]
     well: str = ""
     rest: str = ""
+    wait: str = ""
 
     @property
     def text(self) -> str:
         """All sentences, without advice."""
-        sentences = *(each.text for each in self.concerns), self.well, self.rest
+        sentences = *(each.text for each in self.concerns), self.well, self.wait, self.rest
         return " ".join(filter(None, sentences))
 
 
@@ -71,15 +74,18 @@ def make_headline(view: FleetView) -> Headline:
     rest = [f"{machines}."] if machines else []
     if view.withholding:
         rest.append(_WITHHELD.format(names=join_names(view.withholding)))
-    if not concerns:
+    waiting = [each for each in devices if each.condition is Condition.WAITING]
+    unready = {each.name for each in waiting if not each.predictions}
+    if not (concerns or unready):
         well = _NONE_VISIBLE if view.withholding else _describe_well(devices)
         return Headline((), well, " ".join([*rest, *_describe_pauses(devices)]))
     if not (view.withholding or any(each.predictions for each in view.devices)):
         doubtful = (each for each in view.devices if needs_attention(each) or each.is_silent)
-        unwell = {each.device or each.name for each in doubtful}
+        unwell = {each.device or each.name for each in doubtful} | unready
         if count := len(devices) - len(unwell):
             rest.append(f"{count} of {len(devices)} devices {'is' if count == 1 else 'are'} well.")
-    return Headline(concerns, rest=" ".join(rest))
+    wait = "" if concerns else " ".join(_describe_pauses(waiting))
+    return Headline(concerns, rest=" ".join(rest), wait=wait)
 
 
 def describe_fleet(view: FleetView) -> str:
@@ -109,6 +115,7 @@ def _find_concerns(view: FleetView) -> Iterator[Concern]:
     if odd := describe_machines(view, are_odd=True):
         yield Concern(f"{odd}.")
     yield from _find_problems(view)
+    yield from map(Concern, describe_doubts(view))
     yield from map(Concern, describe_changes(view))
     for text in _describe_hidden(view):
         yield Concern(text, _ADMIT if view.unshown == NOT_A_VIEWER else _DISCLOSE)

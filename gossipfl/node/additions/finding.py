@@ -10,6 +10,7 @@ from attrs import evolve
 from gossipfl.cluster.additions import NAMES_MAX, Additions
 from gossipfl.cluster.hiding import Hiding
 from gossipfl.cluster.offer import NAME_MAX
+from gossipfl.common.limits import SETTLED_ROWS
 from gossipfl.common.time_units import DAY_S
 from gossipfl.data.cells.machines import match_columns
 from gossipfl.data.cells.opaque_texts import find_text
@@ -34,8 +35,6 @@ from gossipfl.data.table import Column, Table
 from gossipfl.fleet.columns import TextReason
 from gossipfl.tasks.registry import task_of
 
-# Rows after which a machine has shown which sensors it has.
-SETTLED_ROWS: Final = 30
 # With this many columns that have ended, a log has a stream of them, such as one for each process.
 PASSING_MIN: Final = 8
 

@@ -135,6 +135,8 @@ class RowWatch:
                 (x.taught.novel // CLASS_ROWS_MIN).bit_length()
                 for x in self._context.job.sources.values()
             ],
+            # The page counts these lessons down, so each one can be the last.
+            [x.taught.typed_novel for x in self._context.job.sources.values()],
             is_overdue,
             self._knows_all_texts,
         )

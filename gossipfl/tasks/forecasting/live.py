@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from attrs import evolve
 
@@ -18,13 +18,17 @@ from gossipfl.tasks.live.entities import (
     sensor,
 )
 from gossipfl.tasks.live.live_task import LiveTask, WriteTime
-from gossipfl.tasks.live.predictions import Prediction, reading
+from gossipfl.tasks.live.predictions import Ahead, Prediction, reading
 from gossipfl.tasks.live.targets import Targets
 
 if TYPE_CHECKING:
     from gossipfl.answers.trained import TaskState, TrainedModel
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.tasks.live.predictor import Predictor, Setup
+
+TOO_OLD: Final = "no forecast, because the newest reading is too old"
+# An interval that has held fewer of the readings misleads more often than it helps.
+HELD_MIN: Final = 0.5
 
 
 class Live(LiveTask):
@@ -90,7 +94,7 @@ class Live(LiveTask):
         ahead = prediction.ahead
         unit = f" {prediction.unit}".rstrip()
         if prediction.value is None:
-            return "no forecast, because the newest reading is too old"
+            return TOO_OLD
         if ahead is None:  # viewers get only the outlook
             present = f"{reading(prediction.value)}{unit} now"
             return f"{prediction.outlook}; {present}" if prediction.outlook else present
@@ -99,19 +103,20 @@ class Live(LiveTask):
         return f"{describe_day(prediction)}; {now}{unit} now, {low} to {high}{unit} until {until}"
 
     @staticmethod
+    def doubt(prediction: Prediction) -> str:
+        ahead = prediction.ahead
+        if prediction.value is None:
+            return TOO_OLD
+        if ahead is not None and ahead.held is not None and ahead.held < HELD_MIN:
+            return f"the forecast's range has held only {100 * ahead.held:.0f} % of the readings"
+        return ""
+
+    @staticmethod
     def status_lines(prediction: Prediction, rows: str) -> list[tuple[str, str]]:
         """How good the forecasts of the last weeks were, and what they lack."""
         ahead = prediction.ahead
-        quality = "unknown until the first forecast can be compared with readings"
         assert ahead is not None
-        if ahead.beside_usual is not None and ahead.held is not None:
-            better = "" if ahead.beside_usual < 1 else ", so the model does not help"
-            quality = (
-                f"the forecast error is {100 * ahead.beside_usual:.0f} % of the error of the "
-                f"seasonal baseline{better}; the {ahead.level:g} % prediction interval contained "
-                f"{100 * ahead.held:.0f} % of the readings"
-            )
-        lines = [("quality", quality), ("examples", rows)]
+        lines = [("quality", describe_quality(ahead)), ("examples", rows)]
         if ahead.unknown:
             steps = f"{ahead.unknown} of the next {len(ahead.values)} steps"
             text = f"future values of the --known columns for {steps}: add them to the file"
@@ -121,3 +126,15 @@ class Live(LiveTask):
             option = f"--unit {quote(f'{prediction.target}=W')}"
             lines.append(("unit", f"{text}: create the cluster with {option}"))
         return lines
+
+
+def describe_quality(ahead: Ahead) -> str:
+    """How good the forecasts of the last weeks were, for `gossipfl status` and the page."""
+    if ahead.beside_usual is None or ahead.held is None:
+        return "unknown until the first forecast can be compared with readings"
+    better = "" if ahead.beside_usual < 1 else ", so the model does not help"
+    return (
+        f"the forecast error is {100 * ahead.beside_usual:.0f} % of the error of the "
+        f"seasonal baseline{better}; the {ahead.level:g} % prediction interval contained "
+        f"{100 * ahead.held:.0f} % of the readings"
+    )

@@ -152,6 +152,11 @@ class LiveTask:
         return f"{label}{since} ({100 * share:.0f} %){young}"
 
     @staticmethod
+    def doubt(prediction: Prediction) -> str:
+        """Why the owner cannot rely on a prediction, or "". The top of the page says it."""
+        return ""
+
+    @staticmethod
     def heading(prediction: Prediction, *, is_alone: bool) -> str:
         """The name of the target, without which values and classes such as "1" mean nothing."""
         if is_alone and (prediction.is_unsure or (prediction.label or "")[:1].isalpha()):

@@ -37,7 +37,11 @@ def test_beside_a_model_only_lessons_of_the_page_add_readings_and_classes(tmp_pa
         ("gossipfl-page-1", {"Air": 1.0, "day": "rest"}, "new"),
     ]
     recent, _ = read_recent(tmp_path, lessons)
-    form = recent.complete({"inputs": [{"name": "air"}], "classes": ["cold"]}, has_model=True)
+    form = recent.complete(
+        {"inputs": [{"name": "air", "kind": "number"}], "classes": ["cold"]},
+        has_model=True,
+        adds_readings=True,
+    )
     assert [each["name"] for each in form["inputs"]] == ["air", "day"]
     assert form["classes"] == ["cold", "new"]
 

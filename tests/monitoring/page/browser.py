@@ -105,6 +105,15 @@ class Tab:
             f"({condition}) ? done() : setTimeout(look, 10); look(); }})"
         )
 
+    async def find_small_controls(self) -> list[str]:
+        """The visible buttons and fields that a finger would miss."""
+        found: list[str] = await self.run(
+            "[...document.querySelectorAll('button, select, input, summary, .action')]"
+            ".filter((x) => x.checkVisibility() && Math.min(x.offsetWidth, x.offsetHeight) < 44)"
+            ".map((x) => x.outerHTML)"
+        )
+        return found
+
     async def press(self, key: str, code: int) -> None:
         for kind in ("keyDown", "keyUp"):
             text = "\r" if key == "Enter" and kind == "keyDown" else None

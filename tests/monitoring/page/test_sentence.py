@@ -51,6 +51,11 @@ def silent(name: str, days: float) -> DeviceView:
         ([], "No device has been seen yet."),
         ([make_device("attic")], "attic is well."),
         (many(2), "Both devices are well."),
+        ([make_device("attic", Condition.WAITING)], "attic has not begun to learn."),
+        (
+            [*many(2), make_device("pi", Condition.WAITING)],
+            "pi has not begun to learn. 2 of 3 devices are well.",
+        ),
         (many(40), "All 40 devices are well."),
         (
             many(3, RESTING),

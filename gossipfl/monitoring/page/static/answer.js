@@ -7,23 +7,37 @@ import { isPassing } from "./server.js";
 const NUMBER = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
 // A smaller part of a probability is shown as 0 %.
 const SHARE_MIN = 0.005;
+// The parts of refusals that are written for programs, and the same for the form.
+const REWORDINGS = [
+  [/^readings(\.|: )/, ""],
+  [/^value: must/, "The result must"],
+  [/^(value|time|id): /, ""],
+  ["true or false", "a word such as on or off"],
+  ["or null if it is missing", "or empty"],
+  [/ If they have new names, .*/, ""],
+];
+
+export function rewordRefusal(error) {
+  return REWORDINGS.reduce((text, [part, words]) => text.replace(part, words), error);
+}
 
 export class Answer {
   element = html("div", { id: "trial-answer", "aria-live": "polite" });
 
-  /** reply: that of `/predict`. */
-  show(reply) {
+  /** The replies of `/predict` and `/teaching`. */
+  show(reply, { new_classes = {}, new_readings = {} }) {
     if (reply.error) {
-      this.replace(reply, html("p", { class: isPassing(reply) ? "quiet" : "failed" }, prose(reply.error)));
+      this.replace(reply, html("p", { class: isPassing(reply) ? "quiet" : "failed" }, prose(rewordRefusal(reply.error))));
       return;
     }
     const doubts = [
       ...reply.missing.map((name) => `${name} is missing, so the answer is less sure.`),
       ...reply.outside.map((name) => `${name} is unlike all that the cluster has met.`),
-      ...(reply.ignored ?? []).map((name) => `The model does not use ${name} yet.`),
+      ...(reply.ignored ?? []).map((name) => `The model does not use ${name} yet.${countDown(new_readings[name])}`),
+      ...Object.entries(new_classes).map(([name, missing]) => `The model does not know the class ${name} yet.${countDown(missing)}`),
       ...reply.warnings ?? [],
     ];
-    this.replace(reply, ...(reply.targets ?? [reply]).flatMap(describe), ...doubts.map((text) => html("p", { class: "doubt" }, prose(text))));
+    this.replace([reply, doubts], ...(reply.targets ?? [reply]).flatMap(describe), ...doubts.map((text) => html("p", { class: "doubt" }, prose(text))));
   }
 
   /** Says why there is no answer yet.  count: the stored lessons. */
@@ -43,6 +57,10 @@ export class Answer {
     this.element.replaceChildren(...parts);
     this.element.querySelectorAll("details").forEach((details, place) => { details.open = unfolded[place] ?? false; });
   }
+}
+
+function countDown(missing) {
+  return missing > 0 ? ` It needs ${missing} more ${missing > 1 ? "lessons" : "lesson"} with it.` : "";
 }
 
 function describe(answer) {

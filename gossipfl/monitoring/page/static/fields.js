@@ -5,8 +5,6 @@ import { button, fold, html } from "./elements.js";
 const DECIMAL = /^[-+]?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i;
 // In 1,500 the comma can also separate thousands.
 const AMBIGUOUS = /^[-+]?[1-9]\d{0,2},\d{3}$/;
-// The node reads a time of day, such as 7:30, as a number.
-const CLOCK = /^\d\d?:\d\d(:\d\d)?( ?[ap]m)?$/i;
 // Characters of a name or a text that the node accepts.
 const TEXT_MAX = 128;
 
@@ -28,7 +26,6 @@ function readField(field) {
 }
 
 function isNumber({ dataset: { kind }, value }) {
-  if (CLOCK.test(value.trim())) return false;
   return kind === "number" || (kind === "text" && DECIMAL.test(value.trim()));
 }
 
@@ -58,14 +55,13 @@ export class Readings {
   }
 
   /** What the owner has typed stays when the node's readings change. */
-  show({ inputs, rows, explains, takes_new_readings }) {
+  show({ inputs, rows, takes_new_readings }) {
     this.adder.hidden = !takes_new_readings;
     const sentences = [inputs.length ? "An empty reading counts as missing." : "Name what you measure, and type its present value."];
-    if (explains) sentences.unshift("The input that matters most comes first.");
     if (rows > 1) sentences.push(`The model sees these readings in each of its ${rows} rows.`);
     this.hint.textContent = sentences.join(" ");
 
-    const content = JSON.stringify([explains, inputs.map(({ name, kind, unit, values }) => [name, kind, unit, values])]);
+    const content = JSON.stringify(inputs.map(({ name, kind, unit, values }) => [name, kind, unit, values]));
     if (content !== this.content) this.rebuild(inputs);
     this.content = content;
     if (takes_new_readings && !inputs.length && !this.added.length) this.add();
@@ -74,10 +70,17 @@ export class Readings {
   rebuild(inputs) {
     const former = new Map(this.fields().map((field) => [field.name, field]));
     const focused = document.activeElement;
-    const sorted = [...inputs].sort((first, second) => second.importance - first.importance);
-    this.known = sorted.map((input) => this.makeField(input, former.get(input.name)));
+    const isUnfolded = this.list.querySelector("details")?.open ?? false;
+    // Fields stay in their places. Of new ones, the most important comes first.
+    const names = [...former.keys()];
+    const placeOf = ({ name }) => (former.has(name) ? names.indexOf(name) : names.length);
+    const sorted = inputs.toSorted((first, second) => placeOf(first) - placeOf(second) || second.importance - first.importance);
+    // Only a blank form gets the model's examples. Beside typed readings, an empty one means that it is missing.
+    const isBlank = this.fields().every(({ value }) => !value);
+    this.known = sorted.map((input) => this.makeField(input, isBlank ? null : former.get(input.name)));
     const labels = sorted.map((input, place) => html("label", {}, titleOf(input), this.known[place]));
     this.list.replaceChildren(...fold(labels, "inputs", (part) => html("div", { class: "fields" }, part)));
+    this.list.querySelector("details")?.toggleAttribute("open", isUnfolded);
     for (const { row, value } of this.added) {
       if (inputs.some(({ name }) => name === value.name)) row.remove();
     }
@@ -85,12 +88,17 @@ export class Readings {
     this.known.find(({ name }) => former.get(name) === focused)?.focus({ preventScroll: true });
   }
 
-  /** former: the field that it replaces, if there is one. */
-  makeField({ name, kind, values, example }, former) {
-    if (kind === "number" || kind === "text") return makeTextField(name, kind, former?.value ?? example);
-    if (kind === "flag") return makeChoice(name, ["off", "on"], former?.value, example ? "on" : "off");
-    if (former?.value && !values.includes(former.value)) return makeTextField(name, "word", former.value);
-    const choice = makeChoice(name, values, former?.value, example);
+  /** The node reads texts such as "6 °C", "7:30" and "open".  former: the field that it replaces, if there is one. */
+  makeField({ name, kind, values = [], example }, former) {
+    const textKind = kind === "category" ? "word" : "text";
+    if (former instanceof HTMLInputElement) {
+      former.dataset.kind = textKind;
+      return former;
+    }
+    if (kind === "flag" && !values.length) [values, example] = [["off", "on"], example ? "on" : "off"];
+    const value = former?.value ?? example;
+    if (!values.length || (value && !values.includes(value))) return makeTextField(name, textKind, value);
+    const choice = html("select", { name }, ["", ...values].map((each) => html("option", { value: each, selected: each === value }, each)));
     if (this.adder.hidden) return choice;
     const other = html("option", { value: "" }, "another…");
     choice.append(other);
@@ -124,6 +132,7 @@ export class Readings {
   findMistake() {
     const unnamed = this.added.find(({ value }) => !value.name && value.value.trim());
     if (unnamed) return `Give the reading “${unnamed.value.value.trim()}” a name.`;
+    if (!this.fields().some(({ value }) => value.trim())) return "Type at least one reading.";
     const names = this.fields().map(({ name }) => name);
     const twice = names.find((name, place) => names.indexOf(name) !== place);
     return twice ? `Two readings have the name “${twice}”.` : findMistake(this.fields());
@@ -136,11 +145,4 @@ export class Readings {
 
 function titleOf({ name, unit }) {
   return unit && !name.includes(unit) ? `${name} (${unit})` : name;
-}
-
-/** former: the value that the owner has chosen so far, if any. */
-function makeChoice(name, values, former, usual) {
-  const choices = ["", ...values];
-  const chosen = choices.includes(former) ? former : usual;
-  return html("select", { name }, choices.map((value) => html("option", { value, selected: value === chosen }, value)));
 }

@@ -13,10 +13,10 @@ export function showHeadline(headline) {
   const content = JSON.stringify(headline);
   if (content === shown) return;
   shown = content;
-  const { concerns, well, rest } = headline;
+  const { concerns, well, wait, rest } = headline;
   const entries = concerns.slice(0, CONCERNS_MAX).map(({ text, advice, is_urgent }, place) => entry(is_urgent ? "urgent" : "warning", text, advice, place));
   const more = concerns.length > CONCERNS_MAX ? `And ${concerns.length - CONCERNS_MAX} more. ` : "";
-  find("summary").replaceChildren(...(well ? [entry("well", well)] : entries), html("p", { class: "rest" }, more + rest));
+  find("summary").replaceChildren(...(well ? [entry("well", well)] : wait ? [entry("waiting", wait)] : entries), html("p", { class: "rest" }, more + rest));
 }
 
 /** Without its server, the page cannot know that all is still well.  heard_s: Unix time of the last update. */

@@ -9,6 +9,7 @@ import { isCurrent, percent, reading, since, withoutUnit } from "./words.js";
 export function showPrediction(device, prediction) {
   const { target, label, share, value, unit, since_s, day, unusual, learnt } = prediction;
   const { predictions, reading_s } = device;
+  if (value === null && prediction.doubt) return html("div", { class: "prediction" }, html("p", {}, `${withoutUnit(target)}: ${prediction.doubt}`));
   const isLearning = label === null && learnt !== null;
   const isUnsure = label === null && share !== null;
   const hasClasses = isUnsure || isClass(prediction);

@@ -7,8 +7,8 @@ import { shorten } from "./words.js";
 // Pixels of the picture, and around its curves.
 const [HEIGHT_MIN, HEIGHT_MAX] = [250, 380];
 const [LEFT, TOP, RIGHT, FOOT] = [44, 22, 12, 38];
-// Pixels of a letter.
-const LETTER = 6.4;
+// Pixels of a letter: of a number, and of a title, which can have capitals.
+const [LETTER, TITLE_LETTER] = [6.4, 7.5];
 // Pixels by which the lines of classes pass each other.
 const APART = 3;
 
@@ -57,16 +57,18 @@ function plot(profile, width) {
       const middle = Math.min(x(reading), width - (LETTER * text.length) / 2);
       return svg("text", { x: middle, y: bottom + 15, "text-anchor": "middle" }, text.replace(/^-/, "−"));
     }),
-    svg("text", { class: "axis", x: 0, y: 11 }, titleOf(target)),
-    svg("text", { class: "axis", x: (left + right) / 2, y: height - 4, "text-anchor": "middle" }, titleOf(input)),
+    svg("text", { class: "axis", x: 0, y: 11 }, titleOf(target, width)),
+    svg("text", { class: "axis", x: (left + right) / 2, y: height - 4, "text-anchor": "middle" }, titleOf(input, right - left)),
     svg("path", { class: "rows", d: dots.join("") }),
     alone && line("alone", alone, APART),
     line("together", together, -APART),
   );
 }
 
-function titleOf({ name, unit }) {
-  return unit ? `${name} in ${unit}` : name;
+/** room: pixels. The caption has the whole name. */
+function titleOf({ name, unit }, room) {
+  const ending = unit ? ` in ${unit}` : "";
+  return shorten(name, Math.floor(room / TITLE_LETTER) - ending.length) + ending;
 }
 
 function scaleOfValues({ together, alone, own_rows }) {

@@ -1,5 +1,6 @@
 // The form in which the owner teaches a true result, and the node's receipt for it.
 
+import { rewordRefusal } from "./answer.js";
 import { button, html, prose } from "./elements.js";
 import { findMistake, makeTextField, readFields } from "./fields.js";
 import { capitalise } from "./gain.js";
@@ -9,8 +10,9 @@ import { clock, now } from "./words.js";
 
 // More classes are suggested by the field instead.
 const BUTTONS_MAX = 8;
-// Begins the id of each lesson; see jobs/calls/by_time.py.
+// Begins the id of each lesson; see sources/taught.py.
 const LESSON_ID = "gossipfl-page-";
+const NOT_FOUND = 404;
 const LOST = "The node has not replied. Teach the same again: it is stored only once.";
 
 /** A result is for the readings of the form, or for those that the device has stored at a time. */
@@ -32,7 +34,7 @@ export class Teaching {
     this.timeField = html("div", { class: "fields" }, html("label", { class: "wide" }, this.zone, this.time));
     const ontoggle = () => { if (!this.earlier.open) this.time.value = ""; };
     this.earlier = html("details", { ontoggle }, html("summary", {}, "It belongs to an earlier time instead"));
-    this.receipt = html("div", { id: "receipt", role: "status" });
+    this.receipt = html("div", { id: "receipt", role: "status", tabindex: -1 });
     const onsubmit = (event) => {
       event.preventDefault();
       this.teachTyped();
@@ -60,7 +62,7 @@ export class Teaching {
   showChoices(targets, classes, hasClasses) {
     const focused = document.activeElement;
     const hasButtons = targets.length === 1 && classes.length > 0 && classes.length <= BUTTONS_MAX;
-    const buttons = (hasButtons ? classes : []).map((name) => button(name, () => this.teach({ [targets[0]]: name })));
+    const buttons = (hasButtons ? classes.toSorted() : []).map((name) => button(name, () => this.teach({ [targets[0]]: name })));
     const focusedClass = this.classes.contains(focused) ? focused.textContent : null;
     this.classes.replaceChildren(...buttons);
     this.classes.hidden = !hasButtons;
@@ -99,7 +101,7 @@ export class Teaching {
     const address = time ? { time, machine } : { id: this.idFor(lesson), machine };
     const reply = await this.send("learn", { ...lesson, ...address });
     if (reply.error) {
-      this.refuse(reply.isLost ? LOST : reply.error);
+      this.refuse(reply.isLost ? LOST : rewordRefusal(reply.error));
       return;
     }
     this.pending = null;
@@ -129,9 +131,11 @@ export class Teaching {
 
   async withdraw(path, request, values, control) {
     if (this.isSending) return;
-    const { error } = await this.send(path, request);
-    if (!error) this.report("stored", html("p", {}, "Withdrawn: ", html("strong", {}, values), ". The model no longer trains on it."));
+    const { error, status } = await this.send(path, request);
+    // A lesson that is not found has been withdrawn before.
+    if (!error || status === NOT_FOUND) this.report("stored", html("p", {}, "Withdrawn: ", html("strong", {}, values), ". The model no longer trains on it."));
     else this.report("failed", html("p", {}, prose(error), " ", control.closest("li") ? null : control));
+    this.receipt.focus(); // the button is gone
   }
 
   /** One request is under way at a time, and the buttons show that. */

@@ -78,7 +78,7 @@ class Trial {
     this.readings.show(model);
     this.teaching.show(model);
     this.lessons.show(model);
-    const state = JSON.stringify([this.readings.content, model.classes, model.lessons, model.note]);
+    const state = JSON.stringify([this.readings.content, model.classes, model.new_classes, model.lessons, model.note]);
     if (state === this.answered && !this.following.length) return;
     this.answered = state;
     this.ask();
@@ -102,6 +102,6 @@ class Trial {
     if (number !== this.questions) return;
     if (reply.error) this.answered = "";
     if (reply.note) this.answer.showWait({ ...reply, count: model.count });
-    else this.answer.show(reply);
+    else this.answer.show(reply, model);
   }
 }

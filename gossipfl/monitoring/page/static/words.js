@@ -51,8 +51,8 @@ function nameZone(minutes) {
 }
 
 /** Keeps the end, in which the names of a fleet usually differ. */
-export function shorten(name) {
-  return name.length > NAME_LENGTH ? `${name.slice(0, NAME_LENGTH - 5)}…${name.slice(-4)}` : name;
+export function shorten(name, length = NAME_LENGTH) {
+  return name.length > length ? `${name.slice(0, length - 5)}…${name.slice(-4)}` : name;
 }
 
 /** How long ago, or the day if it is longer than a day. */
@@ -216,6 +216,8 @@ export function quality(device) {
 }
 
 function score(device) {
+  const ofBaseline = device.predictions[0]?.ahead?.beside_usual;
+  if (ofBaseline) return [percent(ofBaseline), "of the seasonal baseline's error"];
   if (device.accuracy !== null) return accuracy(device);
   if (device.error !== null && device.naive_error) {
     return [`± ${significant(device.error)}`, `typical error; repeating the last value has ± ${significant(device.naive_error)}`];
