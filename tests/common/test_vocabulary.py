@@ -215,6 +215,7 @@ TABLE: list[tuple[str, Callable[[str], object], object]] = [
     ("last_error_message", layouts.names_prose, True),
     ("terr", layouts.names_prose, False),
     ("freeheap", kinds.names_logger, True),
+    ("freemem", kinds.names_logger, False),
     ("WiFi RSSI", kinds.names_logger, True),
     ("wifi_plug power", kinds.names_logger, False),
     ("compost_heap temperature", kinds.names_logger, False),

@@ -63,7 +63,7 @@ _OF_LOGGERS: Final = (
 
 _has_logger_word: Final = has_word(
     r"up ?time|rssi|lqi|link ?quality|snr|dbm|signal (?:strength|level|quality)|wi ?fi"
-    r"|heap|free ?(?:heap|mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt"
+    r"|(?:free)?heap|free (?:mem|memory|ram)|(?:boot|restart|reboot|mqtt) count|millis|f ?cnt"
     r"|last seen|(?:switch|cover|light) \d temperature t ?[cf]"  # inside a Shelly relay
 )
 # The power of a `wifi_plug` and the temperature of a `compost_heap` are readings.
