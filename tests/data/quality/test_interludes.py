@@ -9,6 +9,8 @@ from gossipfl.data.quality.screen import screen
 from gossipfl.data.schema import Schema
 from tests.data.quality.test_nonsense import BROKEN, HEAT, changed, heat
 
+HALL = Schema(columns=("outdoor", "hour"), target="setpoint")
+
 
 def reverse(values, *_):
     return -values
@@ -40,6 +42,31 @@ def test_a_reversed_clamp_is_left_out_and_named_with_its_place(start, stop):
 def test_other_changes_are_no_interlude(change, stretch):
     causes = [finding.cause for finding in screened(change, stretch).findings]
     assert Cause.INTERLUDE not in causes
+
+
+def thermostat(days: int, holidays) -> tuple[Dataset, np.ndarray]:
+    """Its rows, and those of the holidays."""
+    rng = np.random.default_rng(0)
+    hours = np.tile([3, 7, 12, 19, 23], days)
+    is_away = np.isin(np.arange(len(hours)) // 5, np.r_[*holidays])
+    usual = rng.normal(np.where(np.isin(hours, (3, 23)), 17, 21), 0.2)
+    features = np.c_[rng.uniform(-5, 15, len(hours)), hours].astype("f4")
+    targets = np.where(is_away, 12, usual)[:, None].astype("f4")
+    return Dataset(features=features, targets=targets, columns=HALL.names, source=""), is_away
+
+
+@pytest.mark.parametrize(
+    ("days", "holidays"),
+    [(28, [slice(14, 21)]), (60, [slice(8, 15)]), (60, [slice(12, 19), slice(33, 40)])],
+)
+def test_holidays_are_left_out_and_no_day_between_them(days, holidays):
+    rows, is_away = thermostat(days, holidays)
+    np.testing.assert_array_equal(screen(rows, HALL, Reference()).skipped, is_away)
+
+
+def test_a_state_that_returns_each_month_stays():
+    rows, _ = thermostat(130, [slice(day, day + 7) for day in (10, 40, 70, 100)])
+    assert not screen(rows, HALL, Reference()).skipped.any()
 
 
 def test_a_state_that_only_the_middle_of_a_log_has_is_no_interlude():

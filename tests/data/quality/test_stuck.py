@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+import gossipfl
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.schema import Schema
 
@@ -88,3 +89,18 @@ def test_rows_of_a_late_file_do_not_end_a_standstill(weather):
     runs.extend(weather, times)
     runs.extend({name: values[:DAY_ROWS] for name, values in weather.items()}, times[:DAY_ROWS])
     assert list(runs.stuck()) == ["temperature"]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_steady_thermometer_costs_no_class_that_another_input_explains(tmp_path, seed):
+    rng = np.random.default_rng(seed)
+    steps = rng.normal(0, 0.03, 2000)
+    steps[800:1200] = 0
+    states = rng.choice(["idle", "runs"], 2000, p=[0.7, 0.3])
+    states[830:890] = "jams"
+    current = rng.normal(np.select([states == "runs", states == "jams"], [5, 9], 1), 0.3)
+    rows = zip((20 + steps.cumsum()).round(1), current.round(2), states, strict=True)
+    log = tmp_path / "belt.csv"
+    log.write_text("room,current,state\n" + "".join(f"{a},{b},{c}\n" for a, b, c in rows))
+    answer = gossipfl.train(log, target="state").ask({"room": 20 + steps[:800].sum(), "current": 9})
+    assert answer["class"] == "jams"

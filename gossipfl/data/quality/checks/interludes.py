@@ -3,22 +3,21 @@
 It teaches nothing, because the readings cannot tell a model when it applies.
 """
 
-from collections.abc import Iterator
 from typing import Final
 
 import numpy as np
 from attrs import evolve
+from numpy.lib.stride_tricks import sliding_window_view
 
+from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.common.listing import join
 from gossipfl.data.dataset import Dataset
-from gossipfl.data.quality.checks.nonsense import STRETCH_MIN, among_flagged
+from gossipfl.data.quality.checks.nonsense import among_flagged
 from gossipfl.data.quality.finding import Cause, Check, Finding
 from gossipfl.data.quality.law import (
     EXCESS_MIN,
-    FAR,
     FIRST_ROWS,
     WIDTH_MAX,
-    WRONG_SHARE,
     Band,
     Law,
     spread,
@@ -27,8 +26,15 @@ from gossipfl.data.quality.law import (
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import count_rows
 
-# The share of the rows at each end of a log that gives its law.
-END_SHARE: Final = 0.2
+# The rows that have to lie before and after a stretch, and the share of all that gives the law.
+SIDE_ROWS: Final = 20
+USUAL_SHARE: Final = 0.4
+# A value contradicts the law beyond this many widths of its `Band`.
+WIDTHS: Final = 2.5
+# The least share of such values in a stretch.
+FAR_SHARE: Final = 0.7
+# More stretches are a state of the machine that will return, as on weekends.
+STRETCHES_MAX: Final = 2
 # A stretch harms if learning it multiplies the squared error on the later rows by more than this.
 HARM: Final = 2.0
 # The next search waits until this share of the rows is new.
@@ -71,26 +77,43 @@ class Interludes(Check):
         )
 
 
-def _find_interludes(rows: Dataset) -> Iterator[slice]:
+def _find_interludes(rows: Dataset) -> list[slice]:
     count = len(rows)
-    end = int(END_SHARE * count)
-    if end < FIRST_ROWS:
-        return
-    band = Band.fit(rows.take(spread(np.r_[:end, count - end : count])))
-    is_far = (np.abs(band.errors(rows)) > FAR).any(1)
-    for stretch in stretches(is_far - WRONG_SHARE, EXCESS_MIN):
-        is_long = stretch.stop - stretch.start >= STRETCH_MIN
-        is_inside = stretch.start >= FIRST_ROWS and stretch.stop <= count - FIRST_ROWS
-        if is_long and is_inside and _harms_later_rows(rows, stretch):
-            yield stretch
+    if USUAL_SHARE * count < FIRST_ROWS:
+        return []
+    band = Band.fit(rows.take(spread(_like_both_ends(rows))))
+    is_far = (np.abs(band.errors(rows)) > WIDTHS).any(1) & band.law.is_lawful
+    found = [
+        stretch
+        for stretch in stretches(is_far - FAR_SHARE, EXCESS_MIN)
+        if stretch.start >= SIDE_ROWS and stretch.stop <= count - SIDE_ROWS
+    ]
+    return found if 0 < len(found) <= STRETCHES_MAX and _harm_later_rows(rows, found) else []
 
 
-def _harms_later_rows(rows: Dataset, stretch: slice) -> bool:
+def _like_both_ends(rows: Dataset) -> IndexArray:
+    """The places of the rows around which one law for all errs as it does at both ends."""
+    law = Law.of(rows, np.ones(len(rows), np.bool_), rows.targets.shape[1])
+    errors = rows.targets - law.answer(rows.features)
+    means = sliding_window_view(errors, SIDE_ROWS, axis=0).mean(2)
+    distances = np.square(means - means[[0, -1]].mean(0)).sum(1)
+    nearest = np.argsort(distances)[: int(USUAL_SHARE * len(rows))]
+    return np.sort(nearest + SIDE_ROWS // 2)
+
+
+def _harm_later_rows(rows: Dataset, found: list[slice]) -> bool:
     """The ends of a log can lack a state of the machine, which one law explains with the others."""
-    later = rows.take(spread(np.arange(stretch.stop, len(rows))))
+    end = found[-1].stop
+    # Both laws get the same sample, or chance would decide.
+    places = spread(np.arange(end))
+    earlier = rows.take(places)
+    is_usual = ~np.isin(places, np.r_[*found])
+    if is_usual.all():
+        return False
+    later = rows.take(spread(np.arange(end, len(rows))))
 
-    def error_after(end: int) -> float:
-        law = Law.of(rows, np.ones(end, np.bool_), rows.targets.shape[1])
+    def error(is_learnt: Mask) -> float:
+        law = Law.of(earlier, is_learnt, rows.targets.shape[1])
         return float(np.square(law.answer(later.features) - later.targets).mean())
 
-    return error_after(stretch.stop) > HARM * error_after(stretch.start)
+    return error(np.ones_like(is_usual)) > HARM * error(is_usual)

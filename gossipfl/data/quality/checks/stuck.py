@@ -173,7 +173,8 @@ def _is_stuck(law: Law, rows: Dataset, place: int, rest: slice, is_moving: Mask)
     Large errors alone show nothing. Other things can happen mostly while a slow quantity rests.
     """
     resting = rows.take(spread(np.arange(rest.start, rest.stop)))
-    if not _keeps_moving(resting.targets):
+    others = rows.features[spread(np.flatnonzero(is_moving))]
+    if not (_keeps_moving(resting.targets) and law.relies_on(others, place)):
         return False
     # Rows do no harm if a law can learn them together with the others.
     taught = Law.of(rows, is_moving | _marked([rest], len(rows)), len(law.level))
@@ -193,7 +194,6 @@ def _is_stuck(law: Law, rows: Dataset, place: int, rest: slice, is_moving: Mask)
     before = rows.features[rest.start - 1, place]
     resting.features[:, place] = before + moving[lasts] - moving[firsts]
     effect = np.square(law.answer(resting.features) - expected).mean(0).sum()
-    others = rows.features[spread(np.flatnonzero(is_moving))]
     is_grave = effect > WRONG * law.usual and law.is_shifted_in(taught, others)
     return bool(
         unexplained > HARMED * law.usual and (effect > CAUSED_SHARE * unexplained or is_grave)
