@@ -106,7 +106,6 @@ def presume_kind(name: str, unit: str, low: float, high: float) -> ColumnKind:
     quantity = quantity_of(symbol)
     is_open = not quantity and not names_measurement(name)
     is_named = may_name_angle(name) or unit.lower().startswith(("°", "deg"))
-    is_named |= suggested_unit(name) == "rad" and high - low < TURN_MAX
     if quantity == "angle" or (is_open and (is_named or (low, high) in ((0, 360), (-180, 180)))):
         # Sixteen compass points end at 337.5 degrees.
         is_radians = symbol == "rad" or abs(high - low - math.tau) < 0.1
@@ -131,9 +130,9 @@ def _is_angle(column: Column, values: NDArray[np.floating]) -> bool:
     low = float(values.min())
     high = float(values.max())
     if suggests_radians(column):
-        # The bare word is also radiation, so the readings have to go all the way round.
-        is_round = bool(column.measured_in) or 0.9 * math.tau < high - low < TURN_MAX
-        return is_round and max(-low, high) < TURN_MAX
+        # The bare word is also radiation, whose readings can have any range.
+        is_round = may_name_angle(column.name) and 0.9 * math.tau < high - low < TURN_MAX
+        return (is_round or bool(column.measured_in)) and max(-low, high) < TURN_MAX
     if quantity := quantity_of(column.measured_in):
         return quantity == "angle"
     if not may_name_angle(column.name) or low < -180 or high > 360:
