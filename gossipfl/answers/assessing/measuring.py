@@ -18,6 +18,7 @@ from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.vocabulary.quantities import suggests_true_zero
 from gossipfl.data.cells.unit_table import DIFFERENCE, TEMPERATURE
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.dataset import Dataset
@@ -58,8 +59,8 @@ BOUND_ROWS_MIN: Final = 10
 CROWD_SHARE: Final = 0.12
 CROWD_ROWS: Final = 3
 NEAR_DEVIATIONS: Final = 0.25
-# The 0 of these scales is only a convention. "level" is that of decibels.
-_ARBITRARY_ZERO: Final = (TEMPERATURE, DIFFERENCE, "level", "angle")
+# The 0 of these scales is only a convention, like that of °C. "level" is that of decibels.
+_ARBITRARY_ZERO: Final = (DIFFERENCE, "level", "angle")
 _OUTWARDS: Final = np.array([[-1.0], [1.0]])
 
 
@@ -106,12 +107,12 @@ def _crowd_at_zero(values: Float32Array | Float64Array) -> Mask:
     return np.asarray(is_crowded | (piled >= CROWD_ROWS))
 
 
-def _stops_at_zero(units: Sequence[str], is_crowded: Mask) -> Mask:
-    """bool[k]: whether 0 is the floor of targets that were never negative.  units: k, or one."""
-    quantities = [quantity_of(unit) for unit in units]
-    is_unsigned = np.array([quantity not in ("", *_ARBITRARY_ZERO) for quantity in quantities])
-    is_temperature = np.array([quantity == TEMPERATURE for quantity in quantities])
-    return np.asarray(is_unsigned | (is_crowded & ~is_temperature))
+def _stops_at_zero(name: str, unit: str, is_crowded: bool) -> bool:
+    """Whether 0 is the floor of a target that was never negative."""
+    quantity = quantity_of(unit)
+    if quantity == TEMPERATURE:
+        return unit == "K"
+    return is_crowded or (quantity not in _ARBITRARY_ZERO if quantity else suggests_true_zero(name))
 
 
 @frozen(eq=False)
@@ -290,7 +291,8 @@ def _find_limits(
     was_negative = np.min(lowest, axis=0) < 0
     floor, ceiling = find_bounds([part.ends for part in met if part.ends is not None])
     is_crowded = np.any([part.is_crowded for part in met if part.is_crowded is not None], axis=0)
-    stops = _stops_at_zero(manifest.schema.units, np.asarray(is_crowded)) & ~was_negative
+    targets = np.broadcast(manifest.schema.target, manifest.schema.units, is_crowded)
+    stops = np.array([_stops_at_zero(*each) for each in targets]) & ~was_negative
     floor = np.where(stops, np.maximum(floor, np.float32(0)), floor)
     has_floor = (floor > -UNLIMITED).any()
     has_ceiling = (ceiling < UNLIMITED).any()

@@ -51,6 +51,7 @@ def train(tmp_path_factory):
     features, power = readings(1500, 0)
     targets = {
         "power": power,
+        "drift": power,
         "light [lx]": power,
         "balance": power - 6,
         "capped": np.minimum(power - features[:, 2] / 5, 6),
@@ -199,20 +200,26 @@ def test_a_curve_that_has_levelled_off_does_not_go_on(train):
 
 def test_only_a_target_that_cannot_be_negative_stays_so(train, model):
     heat = rows([30, 17, 0, 0])
-    assert assess(model, heat).answers < -3
+    assert assess(model, heat).answers == 0
+    assert train("drift").predict(heat) < -3
     assessment = assess(train("light [lx]").trained, heat)
     assert assessment.answers == assessment.low == 0
     assert train("balance").predict(heat) < -9
 
 
 @pytest.mark.parametrize(
-    ("unit", "stops"), [("W", True), ("kWh", True), ("m³/h", True), ("°C", False), ("dB", False)]
+    ("name", "stops"),
+    [
+        *((f"heat [{unit}]", True) for unit in ("W", "kWh", "m³/h", "K")),
+        *((name, True) for name in ("power", "heating power", "Heizleistung", "heat_W")),
+        *((name, False) for name in ("heat [°C]", "power [dB]", "temp_flow", "energy price")),
+    ],
 )
-def test_a_target_with_a_unit_stops_at_zero_unless_that_is_a_convention(tmp_path, unit, stops):
+def test_a_known_quantity_stops_at_zero_unless_that_is_a_convention(tmp_path, name, stops):
     outdoor = np.random.default_rng(0).uniform(-8, 10, 200)
     lines = "".join(f"{each:.2f},{17 - each:.2f}\n" for each in outdoor)
-    (tmp_path / "log.csv").write_text(f"outdoor,heat [{unit}]\n{lines}", encoding="utf-8")
-    model = gossipfl.train(tmp_path / "log.csv", target="heat", linear=True)
+    (tmp_path / "log.csv").write_text(f"outdoor,{name}\n{lines}", encoding="utf-8")
+    model = gossipfl.train(tmp_path / "log.csv", target=name, linear=True)
     assert model.predict([[28]]) == pytest.approx(0 if stops else -11, abs=1)
 
 
