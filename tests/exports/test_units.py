@@ -27,6 +27,8 @@ def logged(folder: Path, name: str, highest: float) -> Path:
     [
         ("Solar Rad.", 900, "", 450),
         ("Solar Rad.", 0.9, "", 0.45),
+        ("Solar Rad.", 6, "", 3),
+        ("UV rad", 2 * np.pi, "", np.pi),
         ("Temp (min)", 20, "", 10),
         ("M3 temperature", 80, "", 40),
         ("shaft [rad]", 900, "rad", 450),
@@ -41,6 +43,16 @@ def test_an_export_takes_readings_in_the_unit_that_it_states(tmp_path, name, hig
     program = runpy.run_path(str(tmp_path / "roof.py"))
     assert program.get("UNITS", [""]) == [unit]
     assert program["predict"]([middle]) == pytest.approx(30, abs=0.5)
+
+
+def test_an_array_is_in_the_unit_of_the_model_and_a_device_with_another_one_is_warned(tmp_path):
+    trained = gossipfl.train(logged(tmp_path, "air [°C]", 20), target="panel", linear=True).trained
+    assert gossipfl.Model(trained).predict([[10]]) == pytest.approx(30, abs=0.5)
+    known = evolve(trained.known, units=(("air", "°F"),))
+    model = gossipfl.Model(evolve(trained, known=known))
+    assert model.predict([{"air": 50}]) == pytest.approx(30, abs=0.5)
+    with pytest.warns(UserWarning, match="an array is read in °C, but this device writes another"):
+        assert model.predict([[10]]) == pytest.approx(30, abs=0.5)
 
 
 def test_the_command_and_each_format_state_the_units(tmp_path):
