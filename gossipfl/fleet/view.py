@@ -14,6 +14,8 @@ from gossipfl.tasks.teaching.labels import Fault
 
 # Of one alarm.
 GAPS_MAX: Final = 10
+# The unit in which a limit is written, with the factor and offset from it to that of the readings.
+type LimitScale = tuple[str, float, float]
 
 
 @frozen(kw_only=True)
@@ -30,6 +32,7 @@ class AlarmRecord:
 
     column: str = ""
     unit: str = ""
+    limit_scale: LimitScale | None = None
     is_below: bool = False
     value: float | None = None
     value_s: float | None = None

@@ -7,7 +7,7 @@ from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from gossipfl.common.local_time import local_time
-from gossipfl.fleet.view import AlarmRecord, Silence, Silent
+from gossipfl.fleet.view import AlarmRecord, LimitScale, Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
 
@@ -105,6 +105,20 @@ def describe_silence(silence: Silence, now_s: float) -> str:
     return f"{what[silence.source]} since {since(silence.since_s, now_s)}{why}"
 
 
+def like_limit(reading: float, unit: str, scale: LimitScale | None) -> tuple[float, str]:
+    """A reading and its unit as the limit is written, without the digits that conversions add."""
+    if scale is None:
+        return reading, unit
+    unit, factor, offset = scale
+    reading = (reading - offset) / factor
+    return round(reading, 3 if offset or abs(reading) >= 1 else 7) or 0.0, unit
+
+
+def _amount(reading: float, record: AlarmRecord) -> str:
+    reading, unit = like_limit(reading, record.unit, record.limit_scale)
+    return f"{reading:.7g} {unit}".rstrip()
+
+
 def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool = False) -> str:
     """Such as "began at 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36".
 
@@ -112,15 +126,14 @@ def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool
     """
     if record is None:
         return ""
-    unit = f" {record.unit}".rstrip()
     parts = []
     if record.value is not None:
-        parts.append(f"began at {record.value:.7g}{unit}")
-    if record.extreme_s is not None and record.extreme not in (None, record.value):
+        parts.append(f"began at {_amount(record.value, record)}")
+    extreme = record.extreme
+    if record.extreme_s is not None and extreme is not None and extreme != record.value:
         word = "lowest" if record.is_below else "highest"
-        parts.append(
-            f"{word} {record.extreme:.7g}{unit} at {day_and_hour(record.extreme_s, now_s)}"
-        )
+        moment = day_and_hour(record.extreme_s, now_s)
+        parts.append(f"{word} {_amount(extreme, record)} at {moment}")
     if record.crossings > 1:
         parts.append(f"crossed the limit {record.crossings:,} times")
     if record.gaps:

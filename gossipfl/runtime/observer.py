@@ -6,7 +6,8 @@ from collections.abc import Callable
 from copy import copy
 from typing import Final
 
-Value = str | int | float | bool | None | list[str] | list[list[float]] | dict[str, float]
+_Lists = list[str] | list[str | float] | list[list[float]]
+Value = str | int | float | bool | None | _Lists | dict[str, float]
 Event = dict[str, Value]
 Sink = Callable[[Event], None]
 

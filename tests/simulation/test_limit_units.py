@@ -1,5 +1,6 @@
 """A limit without a unit is in that of the device's own data, and keeps its meaning."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -10,6 +11,11 @@ from attrs import evolve
 from gossipfl.cli.output.machine_status import alarm_lines
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.schema import Schema
+from gossipfl.fleet.alarm_rules.board import Change, Step
+from gossipfl.fleet.alarm_rules.language import parse_rules
+from gossipfl.fleet.alarm_rules.message import Origin, describe
+from gossipfl.fleet.alarm_rules.subjects import Subjects
+from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.monitoring.alarms import own_units, watching
 from gossipfl.runtime.state.saved import Kept
 from tests.simulation.cluster import until
@@ -61,6 +67,29 @@ async def test_a_bare_limit_is_in_the_unit_of_the_log(
     alarms, units = await judged(cluster, room)
     assert alarms == ["air > 46"]
     assert units == dict.fromkeys(["air > 46", "air > 61", "water < 30"], "°F")
+
+
+async def test_sentences_give_a_reading_in_the_unit_of_the_limit(autojump_clock, cluster, tmp_path):
+    write(tmp_path / "log.csv", "time,air [°F],water [°F]", "75,39")
+    readings = {"air > 70": "75 °F", "air > 71 °F": "75 °F", "air > 20 °C": "23.889 °C"}
+    room = cluster.admit("room", data=str(tmp_path / "log.csv"), alarm=[*readings])
+    await judged(cluster, room)
+    events = room.found("alarm.began")
+    assert {(each["value"], each["unit"]) for each in events} == {(23.88889, "°C")}
+    for each in events:
+        event = json.loads(json.dumps({**each, "event": "alarm.began", "time_s": NOW_S}))
+        (note,) = write_notes([event], lambda _: "")
+        assert note.text.endswith(f"began at {readings.pop(each['rule'])}.")
+    assert not readings
+
+
+def test_a_message_has_the_unit_of_the_limit_in_its_sentence_and_the_clusters_in_its_fields():
+    (rule,) = parse_rules(["air < 5 °F"], Subjects(readings={"air": "°C"}))
+    began = Change(device="room", rule=rule.text, step=Step.BEGAN, since_s=NOW_S, row_s=NOW_S)
+    began = evolve(began, column="air", unit="°C", measured=-17.77778, limit_scale=rule.limit_scale)
+    message = describe(began, Origin(cluster="cold"), NOW_S)
+    assert message["body"] == "air is 0 °F."
+    assert (message["value"], message["unit"]) == (-17.77778, "°C")
 
 
 async def test_a_limit_keeps_its_unit_when_the_log_changes_its_own(

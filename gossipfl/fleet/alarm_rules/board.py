@@ -16,7 +16,7 @@ from gossipfl.fleet.alarm_rules.levels import Levels
 from gossipfl.fleet.alarm_rules.record import add_gaps, add_rows, closed, new_record, restore_record
 from gossipfl.fleet.alarm_rules.rows import Judged, advance_rows
 from gossipfl.fleet.alarm_rules.state import Reported, Span, State, advance
-from gossipfl.fleet.view import Alarm, AlarmRecord
+from gossipfl.fleet.view import Alarm, AlarmRecord, LimitScale
 from gossipfl.tasks.live.predictions import AHEAD_S, LastingChange, NewestRow
 from gossipfl.tasks.teaching.labels import Fault
 
@@ -71,6 +71,7 @@ class Change:
     cause: str = ""
     column: str = ""
     unit: str = ""
+    limit_scale: LimitScale | None = None
     measured: float | None = None
     expected: float | None = None
     total: float | None = None
@@ -313,7 +314,7 @@ class Board:
             record = self._records[device, rule.text] = evolve(record, value=None, value_s=None)
         if record.value is not None:
             change = evolve(change, column=record.column, unit=record.unit, measured=record.value)
-        return evolve(change, record=record)
+        return evolve(change, record=record, limit_scale=record.limit_scale)
 
     def _ending(self, device: str, text: str, state: State) -> Change:
         change = _change(device, text, Step.ENDED, state)

@@ -30,10 +30,12 @@ from numpy.typing import NDArray
 from gossipfl.common.suggestion import is_misspelt
 from gossipfl.common.vocabulary.names import key_of, name_key
 from gossipfl.data.cells.numbers import NumberParser
+from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import FLAGS, is_missing
 from gossipfl.data.streaming.signals import state_code
 from gossipfl.errors import ConfigError
 from gossipfl.fleet.alarm_rules.subjects import Subjects
+from gossipfl.fleet.view import LimitScale
 from gossipfl.tasks.anomaly_detection.live import CONDITION, NORMAL, UNUSUAL
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 from gossipfl.tasks.teaching.labels import Fault
@@ -102,6 +104,7 @@ class Rule:
     limit: float = 0.0
     unit: str = field(default="", eq=False)
     bare_unit: str | None = field(default=None, eq=False)
+    limit_scale: LimitScale | None = field(default=None, eq=False)
     is_switch: bool = False
     is_text: bool = False
     for_s: float = 0.0
@@ -372,6 +375,7 @@ def _parse_condition(condition: str, subjects: Subjects, text: str, for_s: float
         limit=_parse_limit(limit, unit) if state is None else 0.0,
         unit=unit,
         bare_unit=None if _parse_number(limit, "") is None else unit,
+        limit_scale=_find_scale(limit, unit),
         is_switch=state is not None or name in subjects.switches,
         for_s=sure_s if is_predicted else for_s or 0.0,
         measured_s=(for_s or 0.0) if name in subjects.measured else None,
@@ -400,6 +404,14 @@ def _parse_limit(text: str, unit: str) -> float:
         raise ConfigError(f"{text!r} is no number: write one, such as 80")
     remedy = f"use {unit}" if unit else "write the number as in your files, without a unit"
     raise ConfigError(f"the unit in {text!r} does not fit this column: {remedy}")
+
+
+def _find_scale(limit: str, unit: str) -> LimitScale | None:
+    """None unless both the limit and its column have a unit."""
+    parser = NumberParser()
+    parser.parse([limit])
+    scale = conversion(parser.unit, unit)
+    return (parser.unit, *scale) if parser.unit and unit and scale else None
 
 
 def parse_silence(text: str) -> float | None:

@@ -17,6 +17,7 @@ from gossipfl.fleet.words import (
     day_and_hour,
     describe_record,
     describe_silence,
+    like_limit,
     name_sensors,
     since,
 )
@@ -223,6 +224,9 @@ def _word_lasting(changes: Sequence[LastingChange], now_s: float) -> tuple[str, 
 
 def _word_reading(change: Change, now_s: float) -> str:
     """Such as "air is 8.6 °C, expected 6.4 °C."."""
+    if change.measured is not None:
+        reading, unit = like_limit(change.measured, change.unit, change.limit_scale)
+        change = evolve(change, measured=reading, unit=unit)
     measured, expected = compared(change.measured, change.expected)
     if not change.column:
         return ""

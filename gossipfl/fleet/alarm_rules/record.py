@@ -21,7 +21,10 @@ GAP_MIN_S: Final = 10.0
 def new_record(limit: Rule) -> AlarmRecord:
     """limit: the rule as it reads for its sensor."""
     is_below = limit.relation in ("<", "<=")
-    return AlarmRecord(column=without_unit(limit.subject), unit=limit.unit, is_below=is_below)
+    name = without_unit(limit.subject)
+    return AlarmRecord(
+        column=name, unit=limit.unit, limit_scale=limit.limit_scale, is_below=is_below
+    )
 
 
 def restore_record(stored: Mapping[str, Any]) -> AlarmRecord:

@@ -295,7 +295,9 @@ def _course(event: Mapping[str, Any]) -> str:
             known = {name: value for name, value in event.items() if value is not None}
             record = from_json(AlarmRecord, known)
             if not has_ended:  # the other facts change while the alarm lasts
-                record = AlarmRecord(value=record.value, unit=record.unit)
+                record = AlarmRecord(
+                    value=record.value, unit=record.unit, limit_scale=record.limit_scale
+                )
             parts.append(describe_record(record, now_s, has_ended=has_ended))
     text = ", ".join(filter(None, parts))
     return text and f"{'.' if has_ended else ','} {text}"

@@ -95,4 +95,5 @@ class Foresight:
 
 def _with_level(change: Change, rule: Rule, value: float) -> Change:
     column = without_unit(rule.subject)
-    return evolve(change, column=column, unit=rule.unit, measured=float(f"{value:.7g}"))
+    change = evolve(change, column=column, unit=rule.unit, limit_scale=rule.limit_scale)
+    return evolve(change, measured=float(f"{value:.7g}"))

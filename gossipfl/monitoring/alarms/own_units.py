@@ -51,8 +51,10 @@ class OwnUnits:
             with suppress(DataError):  # the column has become one of another quantity
                 column = Column(name=name, kind="numbers", values=np.zeros(1), unit=unit)
                 (factor, shift), _ = change_to(column, name, rule.unit, given, "")
-                limit = rule.limit * factor / given.factor_of(name) + shift
-                return evolve(rule, limit=limit, bare_unit=unit)
+                factor /= given.factor_of(name)
+                scale = None if unit == rule.unit else (unit, factor, shift)
+                limit = rule.limit * factor + shift
+                return evolve(rule, limit=limit, bare_unit=unit, limit_scale=scale)
         return rule
 
     def _unit_of(self, name: str) -> str:

@@ -79,6 +79,7 @@ class Reporter:
             value=record.value,
             value_s=record.value_s,
             unit=record.unit or None,
+            limit_scale=record.limit_scale and list[str | float](record.limit_scale),
             extreme=record.extreme,
             extreme_s=record.extreme_s,
             is_below=record.is_below or None,

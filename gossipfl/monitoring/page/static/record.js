@@ -8,8 +8,9 @@ const BRIEF_S = 120;
 /** Such as "began at 9.4 °C, no readings from 11:32 to 11:36", as `describe_record` in the node. */
 export function describeRecord(record, hasEnded = false) {
   if (!record) return "";
-  const { unit, value, extreme, extreme_s, is_below, crossings, gaps, until_s, unread_s } = record;
-  const amount = (number) => `${String(number).replace(/^-/, "−")}${unit && `\u00a0${unit}`}`;
+  const { limit_scale, value, extreme, extreme_s, is_below, crossings, gaps, until_s, unread_s } = record;
+  const unit = limit_scale?.[0] ?? record.unit;
+  const amount = (number) => `${String(likeLimit(number, limit_scale)).replace(/^-/, "−")}${unit && `\u00a0${unit}`}`;
   return [
     value !== null && `began at ${amount(value)}`,
     extreme !== null && extreme !== value && `${is_below ? "lowest" : "highest"} ${amount(extreme)} at ${time(extreme_s)}`,
@@ -18,6 +19,14 @@ export function describeRecord(record, hasEnded = false) {
     until_s !== null && !hasEnded && `within the limit since ${time(until_s)}`,
     unread_s !== null && `no readings since ${time(unread_s)}`,
   ].filter(Boolean).join(", ");
+}
+
+/** As `like_limit` in the node. */
+function likeLimit(reading, scale) {
+  if (!scale) return reading;
+  const [, factor, offset] = scale;
+  const number = (reading - offset) / factor;
+  return Number(number.toFixed(offset || Math.abs(number) >= 1 ? 3 : 7));
 }
 
 function fromTo([since_s, until_s]) {
