@@ -223,7 +223,7 @@ def test_a_limit_can_refer_to_a_column_beside_a_forecast(tmp_path, rng):
     node = Node(path, "temperature > 86 °F", schema=schema)
     assert node.look(0) == []
     (text,) = node.look(10, f"{at(10)},500,30.5\n")
-    assert text.endswith(". temperature is 30.5 °C.")
+    assert text.endswith(". temperature is 86.9 °F.")
 
 
 @pytest.mark.long
