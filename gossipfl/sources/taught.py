@@ -42,7 +42,7 @@ class Taught:
     """called_s: Unix time of the last call that has brought a row, since the job began.
 
     novel: number of lessons since then with a column or a text that the model lacks.
-    typed_novel: those of them that are from the page.
+    typed: number of lessons since then from the page.
     ends_with_typed: whether the newest row of a node without a log is a lesson from the page.
     stated: the newest times of `note_dated`, for quick look-ups.
     marks: of all lessons by these moments, only in private clusters.
@@ -50,7 +50,7 @@ class Taught:
 
     called_s: float | None = None
     novel: int = 0
-    typed_novel: int = 0
+    typed: int = 0
     ends_with_typed: bool = False
     stated: dict[float, float] = Factory(dict)
     marks: "dict[float, Mark]" = Factory(dict)

@@ -201,7 +201,15 @@ async def test_the_form_keeps_what_was_typed_when_the_first_model_comes(tmp_path
         assert await teach(tab, "ok", air="chilly") == "air: must be a number, or empty"
 
         await tab.open(f"http://127.0.0.1:{port}/?again")
-        await see(tab, "#readings [name=window]", "closedopen")
+        await see(tab, "#trial-answer", "% sure")
+        assert dict(await tab.run(FIELDS))["window"] == "closed"
+
+        await fill(tab, "#readings [name=window]", "tilted")
+        await see(tab, "#trial-answer", "window: the model does not know this word yet.")
+        for air in range(1, 6):
+            assert (await teach(tab, "ok", air=air)).startswith("Stored ok")
+            await see(tab, "#lessons h3", f"{13 + air} stored")
+        await see(tab, "#trial-answer", "% sure")
 
 
 async def test_new_classes_and_readings_are_counted_down_and_leave_the_top_alone(tmp_path):

@@ -69,7 +69,7 @@ class RecentLessons:
         further = _describe_further(taught, model["inputs"])
         new_readings = [each["name"] for each in further if adds_readings]
         return model | {
-            "inputs": [*(_in_taught_words(each, taught) for each in model["inputs"]), *further],
+            "inputs": [*model["inputs"], *further],
             "new_classes": self._count_down_classes(new_classes),
             "new_readings": {name: self._count_down_reading(name) for name in new_readings},
             "classes": [*by_key.values()],
@@ -112,13 +112,10 @@ def read_key(request: Document) -> Key:
     raise Refusal("key", "give that of a listed lesson")
 
 
-def describe_reading(name: str, kind: str) -> Document:
-    """One that no trained model knows, in the form of `Answerer.description`.
-
-    kind: "number", or "text" if it can be either.
-    """
+def describe_reading(name: str) -> Document:
+    """One that no trained model knows, in the form of `Answerer.description`."""
     unknown: Document = {"unit": "", "values": [], "example": None, "importance": None}
-    return {"name": name, "kind": kind, **unknown}
+    return {"name": name, "kind": "text", **unknown}
 
 
 def _describe(result: Result) -> Document:
@@ -141,24 +138,10 @@ def _cells(result: Result) -> dict[str, Cell]:
 
 def _describe_further(taught: Sequence[Result], inputs: Sequence[Document]) -> list[Document]:
     """The readings that are no inputs."""
-    newest = {name: cell for lesson in taught for name, cell in _cells(lesson).items()}
+    names = dict.fromkeys(name for lesson in taught for name in _cells(lesson))
     known = Names(each["name"] for each in inputs)
-    further = (name for name in newest if known.find(name) is None)
-    return [
-        describe_reading(name, "text" if isinstance(newest[name], str) else "number")
-        for name in islice(further, FURTHER_MAX)
-    ]
-
-
-def _in_taught_words(reading: Document, taught: Sequence[Result]) -> Document:
-    """A switch offers the owner's words, such as "open", and not "on"."""
-    if reading["kind"] != "flag":
-        return reading
-    cells = (_cells(lesson).get(reading["name"]) for lesson in taught)
-    words = [cell for cell in cells if isinstance(cell, str)]
-    if len({*words}) < 2:
-        return reading
-    return reading | {"values": sorted({*words}), "example": words[-1]}
+    further = (name for name in names if known.find(name) is None)
+    return [*map(describe_reading, islice(further, FURTHER_MAX))]
 
 
 def _as_class(label: str | float) -> str:

@@ -137,7 +137,7 @@ class WithModel:
             "targets": [*self.targets],
             "classes": [*self._naming.schema.classes],
             "rows": self._reader.rows_needed,
-            "inputs": [describe_reading(name, "text") for name in self._reader.inputs],
+            "inputs": [*map(describe_reading, self._reader.inputs)],
         }
 
     async def prepare(self, results: Sequence[Any] = ()) -> None:
@@ -217,7 +217,14 @@ class WithModel:
             if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
                 found = find_time(question.rows[0], question.time_s, now_s, self.given.zone)
                 return [all_readings(question, found, self.targets, self.given)]
-        return reader.check(question, now_s)
+        try:
+            return reader.check(question, now_s)
+        except Refusal as refusal:  # the owner can give a switch a third state, such as "tilted"
+            rule = reader.inputs.get(refusal.field.removeprefix("readings."))
+            is_typed = str(question.id).startswith(OF_PAGE) and self.takes_new_readings
+            if not (is_typed and rule and rule.kind == "flag"):
+                raise
+            return [{}]
 
     def rows_to_store(
         self, question: Question, found: FoundTime, read_inputs: Callable[[], list[Row]]
@@ -250,9 +257,10 @@ class WithModel:
         taught = self._source.taught
         taught.called_s = lesson.given_s
         has_more = len(lesson.readings[-1].keys() - {MOMENT}) > len(self._reader.inputs)
-        if is_waiting or has_more:
-            taught.novel += 1
-            taught.typed_novel += lesson.id.startswith(OF_PAGE)
+        is_typed = lesson.id.startswith(OF_PAGE)
+        taught.novel += is_waiting or has_more
+        taught.typed += is_typed
+        if is_waiting or has_more or is_typed:
             self._model.progress.stir()
         assert self._late is not None
         if self._context.definitions is not None:

@@ -136,7 +136,7 @@ class RowWatch:
                 for x in self._context.job.sources.values()
             ],
             # The page counts these lessons down, so each one can be the last.
-            [x.taught.typed_novel for x in self._context.job.sources.values()],
+            [x.taught.typed for x in self._context.job.sources.values()],
             is_overdue,
             self._knows_all_texts,
         )

@@ -8,6 +8,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from gossipfl.common.limits import SETTLED_ROWS
 from gossipfl.common.listing import first_names, join_names
 from gossipfl.common.time_units import DAY_S
 from gossipfl.common.vocabulary.names import name_key, name_words
@@ -24,8 +25,6 @@ from gossipfl.errors import OptionError
 Offers = Mapping[str, Outline]
 # Rows for which a sensor that is announced may stay silent. Battery sensors pause for an hour.
 PATIENT_ROWS: Final = 120
-# Rows without a new column, after which no further one is expected.
-SETTLED_ROWS: Final = 30
 NEAR: Final = 0.7
 # Names are compared in pairs, so only this number of columns gets advice.
 NEAR_MAX: Final = 60

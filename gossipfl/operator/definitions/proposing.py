@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.offer import COLUMNS_MAX
 from gossipfl.common.durations import SYMBOLS, WORDS, describe_duration
+from gossipfl.common.limits import SETTLED_ROWS
 from gossipfl.common.listing import join_names
 from gossipfl.common.options import flag_of
 from gossipfl.data.cells.units import quantity_of
@@ -23,7 +24,6 @@ from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.operator.definitions.common_columns import (
     NO_RANGE,
     PATIENT_ROWS,
-    SETTLED_ROWS,
     Compared,
     Offers,
     compare,

@@ -38,7 +38,7 @@ def test_beside_a_model_only_lessons_of_the_page_add_readings_and_classes(tmp_pa
     ]
     recent, _ = read_recent(tmp_path, lessons)
     form = recent.complete(
-        {"inputs": [{"name": "air", "kind": "number"}], "classes": ["cold"]},
+        {"inputs": [{"name": "air"}], "classes": ["cold"]},
         has_model=True,
         adds_readings=True,
     )

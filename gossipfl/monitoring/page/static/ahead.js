@@ -6,21 +6,17 @@ import { html, setText } from "./elements.js";
 import { instant, withoutUnit } from "./words.js";
 
 export class Forecast {
-  // The step whose values are shown, or -1.
-  place = -1;
-
   /** signal: ends it. */
   constructor(signal) {
     this.chart = new Chart();
     this.note = html("p", { class: "more" });
     this.element = html("section", { class: "ahead", hidden: true }, html("h3", {}, "Forecast"), this.chart.element, this.note);
-    this.chart.canvas.tabIndex = 0;
-    this.chart.canvas.setAttribute("aria-description", "Arrow keys read its values.");
+    Object.assign(this.chart.canvas, { tabIndex: 0, ariaDescription: "Arrow keys read its values." });
     this.chart.canvas.addEventListener("keydown", (event) => this.step(event));
-    this.chart.canvas.addEventListener("blur", () => this.read(-1));
+    this.chart.canvas.addEventListener("blur", () => this.read());
     this.chart.canvas.addEventListener("pointermove", (event) => this.point(event));
     this.chart.canvas.addEventListener("pointerdown", (event) => this.point(event));
-    this.chart.canvas.addEventListener("pointerleave", ({ pointerType }) => pointerType === "mouse" && this.read(-1));
+    this.chart.canvas.addEventListener("pointerleave", ({ pointerType }) => pointerType === "mouse" && this.read());
     redrawWith(this.element, () => this.draw(), signal);
   }
 
@@ -56,7 +52,8 @@ export class Forecast {
     this.read(Math.min(this.ahead.values.length - 1, Math.max(0, this.place + way)));
   }
 
-  read(place) {
+  /** Writes the values of a step above the chart. Without one, it writes their range. */
+  read(place = -1) {
     this.place = place;
     const time_s = this.ahead?.times_s[place];
     this.chart.tell(time_s ? this.chart.view.since_s + (place + 0.5) * this.ahead.step_s : null);

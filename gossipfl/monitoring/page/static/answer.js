@@ -12,7 +12,7 @@ const REWORDINGS = [
   [/^readings(\.|: )/, ""],
   [/^value: must/, "The result must"],
   [/^(value|time|id): /, ""],
-  ["true or false", "a word such as on or off"],
+  [/must be true or false.*/, "the model does not know this word yet."],
   ["or null if it is missing", "or empty"],
   [/ If they have new names, .*/, ""],
 ];

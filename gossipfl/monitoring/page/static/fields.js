@@ -55,7 +55,8 @@ export class Readings {
   }
 
   /** What the owner has typed stays when the node's readings change. */
-  show({ inputs, rows, takes_new_readings }) {
+  show({ inputs, rows, takes_new_readings, lessons }) {
+    this.newest = new Map(lessons[0]?.readings);
     this.adder.hidden = !takes_new_readings;
     const sentences = [inputs.length ? "An empty reading counts as missing." : "Name what you measure, and type its present value."];
     if (rows > 1) sentences.push(`The model sees these readings in each of its ${rows} rows.`);
@@ -90,12 +91,11 @@ export class Readings {
 
   /** The node reads texts such as "6 °C", "7:30" and "open".  former: the field that it replaces, if there is one. */
   makeField({ name, kind, values = [], example }, former) {
+    if (former instanceof HTMLInputElement) return former;
     const textKind = kind === "category" ? "word" : "text";
-    if (former instanceof HTMLInputElement) {
-      former.dataset.kind = textKind;
-      return former;
-    }
-    if (kind === "flag" && !values.length) [values, example] = [["off", "on"], example ? "on" : "off"];
+    // A switch keeps the owner's words, such as "open".
+    if (kind === "flag" && !former && typeof this.newest.get(name) === "string") return makeTextField(name, textKind, this.newest.get(name));
+    if (kind === "flag") [values, example] = [["off", "on"], example ? "on" : "off"];
     const value = former?.value ?? example;
     if (!values.length || (value && !values.includes(value))) return makeTextField(name, textKind, value);
     const choice = html("select", { name }, ["", ...values].map((each) => html("option", { value: each, selected: each === value }, each)));

@@ -103,7 +103,7 @@ class CallSource(Source):
     def _copy(self, parts: Iterable[Sequence[Result]]) -> list[bytes]:
         """The lines of the lessons that the file lacks, by their times."""
         lines = {}
-        typed = set()
+        typed = set[float]()
         for lessons in parts:
             new = [each for each in lessons if each.readings and each.since_s not in self._copied]
             for lesson, row in zip(new, self._rows.convert(new), strict=True):
