@@ -101,7 +101,8 @@ def _changed_answers(rows: int, helped: Helped) -> str:
     if helped.spared:
         parts.append(f"{helped.spared:,} as normal that would be unusual alone")
     judged = f"judged {rows:,} {'row' if rows == 1 else 'rows'}"
-    return f"{judged}, {', and '.join(parts)}" if parts else f"{judged} as it would alone"
+    unchanged = f"{judged} as it would alone" if rows else "it has judged no row yet"
+    return f"{judged}, {', and '.join(parts)}" if parts else unchanged
 
 
 def _comparison(gain: Gain) -> str:
