@@ -40,6 +40,24 @@ def test_a_total_that_has_restarted_is_no_input_in_silence(log):
     assert sum(each.startswith(TOTAL) for each in sentences) == 1
 
 
+@pytest.mark.parametrize(
+    ("name", "cycle"),
+    [
+        ("hour", np.arange(24)),
+        ("slot", 100 * (np.arange(96) // 4) + 15 * (np.arange(96) % 4)),
+        ("count", np.arange(50)),
+    ],
+)
+def test_a_fixed_cycle_is_no_total(log, name, cycle):
+    step = np.timedelta64(86_400 // len(cycle), "s")
+    times = np.datetime64("2026-01-01") + step * np.arange(1000)
+    rows = zip(times, np.resize(cycle, 1000), np.arange(1000) % 7 / 3, strict=True)
+    log.write_text(f"time,{name},power\n" + "".join(f"{a},{b},{c}\n" for a, b, c in rows))
+    proposal = propose_schema(log, ("power",))
+    assert name in proposal.schema.columns
+    assert "total" not in str(proposal.hints)
+
+
 def test_an_option_of_the_definition_names_its_command():
     with pytest.raises(ConfigError, match="then run `gossipfl cluster define --use-column"):
         command.main(["--use-column", "energy"], standalone_mode=False)

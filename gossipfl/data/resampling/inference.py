@@ -44,6 +44,8 @@ RISES_UNNAMED = 20
 ROWS_UNNAMED: Final = 100
 # Smallest number of rises for each fall that is no restart at 0.
 FALLS_APART: Final = 4
+# Rows can be missing, and 700 follows 645 on a clock.
+EVEN_SHARE: Final = 0.7
 # A whole turn in radians, with room for rounding.
 TURN_MAX: Final = math.tau + 0.1
 
@@ -162,8 +164,23 @@ def _is_total(values: Float64Array, times: Float64Array | None, *, is_named: boo
     restarts = restart_rows(values)
     if restarts is None:
         return False
+    if is_named or times is None:
+        return is_named
     # A tank also fills slowly and empties at once, but not at the same time of each day.
-    return is_named or (times is not None and (len(restarts) <= 1 or _are_daily(times[restarts])))
+    return len(restarts) <= 1 or (_are_daily(times[restarts]) and not is_cycle(values))
+
+
+def is_cycle(values: Float64Array) -> bool:
+    """Whether readings rise by the same steps to the same end, as those of a clock do."""
+    values = values[~np.isnan(values)]
+    steps = np.diff(values)
+    rises = steps[steps > 0]
+    ends = values[:-1][steps < 0]
+    if not (rises.size and ends.size):
+        return False
+    step = np.median(rises)
+    are_even = np.isclose(rises, step, rtol=0.01).mean() > EVEN_SHARE
+    return bool(are_even and np.median(ends) >= values.max() - step)
 
 
 def _runs_down(values: NDArray[np.floating]) -> bool:

@@ -16,6 +16,7 @@ from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
 from gossipfl.data.known_format import Doubt
+from gossipfl.data.resampling.inference import is_cycle
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 
@@ -59,7 +60,7 @@ def restarting_totals(
         if not (is_meter and name in inputs and name in schema.row_columns):
             continue
         restarts_seldom = (np.diff(column.numbers()) < 0).mean() <= RESTARTS_SHARE
-        if restarts_seldom and schema.kind_of(name) != "total":
+        if restarts_seldom and schema.kind_of(name) != "total" and not is_cycle(column.numbers()):
             yield (
                 f"{name} seems to be a total, and is an input as it is: --increase {quote(name)} "
                 f"uses what is added per row, and --without {quote(name)} leaves it out"
