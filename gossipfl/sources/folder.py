@@ -360,7 +360,7 @@ class Folder:
                 return together
             read_file = self._read_text if is_text(Path(name)) else self._read_whole
             arrival = read_file(name, file)
-            if self.has_days and arrival is not None and not np.isfinite(arrival.spans).any():
+            if self.has_days and arrival is not None and not arrival.has_dates:
                 raise DataError(NEEDS_TIMES.format(source=self.path / name))
         except DataError as error:
             if self._take_results(name):

@@ -228,6 +228,16 @@ def test_a_file_without_dates_and_a_training_run_are_refused(homes):
         release_course(homes.operator)
 
 
+def test_a_counter_as_large_as_unix_times_is_refused(homes):
+    home = homes.home("a", HISTORY)
+    path = homes.folder / "a.csv"
+    header, *rows = (line.partition(",")[2] for line in path.read_text().splitlines(True))
+    counted = (f"{1_700_000_000 + 10**6 * place},{row}" for place, row in enumerate(rows))
+    path.write_text(f"millis,{header}{''.join(counted)}")
+    with pytest.raises(DataError, match=r"a\.csv has no dates"):
+        homes.start(home)
+
+
 def test_an_owner_can_require_days(tmp_path, monkeypatch):
     homes = Homes(tmp_path, monkeypatch, ROWS)
     with pytest.raises(ConfigError, match="define --privacy epsilon=3,per=day"):

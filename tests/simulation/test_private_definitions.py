@@ -203,9 +203,10 @@ async def test_a_history_of_lessons_counts_in_the_first_minute(cluster, autojump
         await until(lambda: schema_of(first), within_s=90)
 
 
-def test_days_need_dates(cluster):
+@pytest.mark.parametrize("times", [{}, {"millis": range(17 * 10**8, 19 * 10**8, 10**6)}])
+def test_days_need_dates(cluster, times):
     with pytest.raises(DataError, match="has no dates"):
-        found(cluster, write(cluster, 200, state=STATES), DAYS)
+        found(cluster, write(cluster, 200, state=STATES, **times), DAYS)
 
 
 @pytest.mark.parametrize("results", [0, 1])

@@ -65,6 +65,7 @@ _has_end: Final = has_word(
 names_duration: Final = has_word(
     "duration|(?:lade)?dauer|dur[ée]e|duraci[oó]n|durata|duur", all_words
 )
+names_epoch: Final = has_word("unix|epoch|utc", all_words)
 # Names under which a fast signal in a table has its times, and a short series its steps.
 SIGNAL_TIMES: Final = ("t", "micros", "nanos", "us", "µs", "ns", "X_Value")
 SERIES_STEPS: Final = ("time", "t", "step", "timestep", "sample", "measurement_number")
@@ -153,8 +154,7 @@ def names_count(name: str) -> bool:
 
 def names_uptime(name: str) -> bool:
     """Whether times count from a start, and not from 1970."""
-    words = set(all_words(name).split())
-    return bool(words & _UPTIMES) and not words & {"unix", "epoch"}
+    return bool(set(all_words(name).split()) & _UPTIMES) and not names_epoch(name)
 
 
 def names_no_time(name: str) -> bool:

@@ -36,6 +36,7 @@ class Origin:
     start: position of the first row in a series that continues over several reads. None if the
         file is read as a whole.
     times: f64[m], as in the file. None if rows have no dates.  utc: whether they are not local.
+    is_counted: whether they count from a start, however large they are.
     """
 
     ends: Places
@@ -46,6 +47,7 @@ class Origin:
     start: int | None = None
     times: Times | None = None
     utc: bool = False
+    is_counted: bool = False
 
     @property
     def firsts(self) -> Places:
@@ -97,6 +99,10 @@ class Arrival:
     def is_timed(self) -> bool:
         """Whether rows have times, so that they are recognised when they arrive again."""
         return self.origin is not None and self.origin.keys is not None
+
+    @property
+    def has_dates(self) -> bool:
+        return bool(self.origin and not self.origin.is_counted and np.isfinite(self.spans).any())
 
     @property
     def times(self) -> Times | None:
@@ -178,5 +184,6 @@ def arrival_of(
         start=start,
         times=times,
         utc=timeline.utc,
+        is_counted=timeline.is_counted,
     )
     return Arrival(examples.dataset, origin)

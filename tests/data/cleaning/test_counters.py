@@ -34,6 +34,8 @@ def timeline(path, schema=PLAIN_MODEL):
     [
         ("Timestamp_ms", 0, 600_000),
         ("millis", 1_200_000_000, 600_000),  # as large as Unix seconds
+        ("time_ms", 1_700_000_000, 600_000),
+        ("Time (us)", 1_700_000_000_000, 600_000_000),
         ("micros", 7, 600_000_000),
         ("Time (min)", 1000, 10),
         ("t [h]", 0, 1 / 6),
@@ -59,6 +61,34 @@ def test_a_forecast_goes_on_in_seconds_since_the_start(run, tmp_path):
 def test_unix_times_overrule_the_name(tmp_path):
     found = timeline(write(tmp_path, "timestamp_ms", 1_780_000_000 + 60 * np.arange(50)))
     assert (found.utc, found.times[1]) == (True, 1_780_000_060)
+
+
+def test_a_row_that_is_appended_to_misnamed_unix_times_has_a_date_too(tmp_path):
+    path = write(tmp_path, "timestamp_ms", 1_780_000_000 + 60 * np.arange(50))
+    growing = GrowingFile(path, ExampleBuilder(PLAIN_MODEL))
+    growing.read(path.stat().st_size)
+    for row in 50, 51, 52:
+        with path.open("a") as log:
+            log.write(f"{1_780_000_000 + 60 * row},1,2\n")
+        arrival = growing.read_on()
+        assert (len(arrival), arrival.has_dates) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("name", "step", "choice"),
+    [
+        ("Time (ms)", 1000, "a counter"),
+        ("time_us", 10_000, "a counter"),
+        ("timestamp_ms", 10, "a counter"),
+        ("timestamp_ms", 900, "Unix times"),
+        ("epoch_ms", 10, "Unix times"),
+    ],
+)
+def test_a_note_says_whether_the_unit_or_the_size_has_counted(run, tmp_path, name, step, choice):
+    path = write(tmp_path, name, 1_700_000_000 + step * np.arange(50))
+    shown = "".join(run("data", "show", str(path))[1:])
+    assert f"{name}: taken for {choice}" in shown
+    assert bool(DATE.search(shown)) == (choice == "Unix times")
 
 
 def test_a_large_counter_without_a_unit_is_no_date(run, tmp_path):
@@ -99,6 +129,8 @@ def test_the_runs_of_a_logger_that_restarts_are_not_mixed(tmp_path, lengths):
     ("name", "first", "step", "key", "last"),
     [
         ("millis", 200_000_001, 1001, 8903943185852468398, 200_049_050),
+        ("time_ms", 1_700_000_000, 1000, 18107871836760728805, 1_700_049_000),
+        ("time_us", 1_700_000_000_000, 10**6, 11522858670148728601, 1_700_049_000),
         ("Time (min)", 7, 10, 351343778147785411, math.inf),
     ],
 )

@@ -287,6 +287,8 @@ class Builder:
             if wanted.is_reading and column.kind == "times" and has_no_dates(column.values):
                 column = attrs.evolve(column, is_duration=True)
             columns.append(column)
+            if isinstance(collector, Counts) and collector.note:
+                notes.append(Doubt(f"{wanted.name}: {collector.note}"))
             parser = collector.parser if isinstance(collector, Numbers) else None
             if parser is not None and parser.unit and parser.bare:
                 note = f"{parser.bare.strip()[:20]} is taken for {parser.unit}, like other cells"

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.content import is_plain
-from gossipfl.data.cells.counts import to_seconds
+from gossipfl.data.cells.counts import describe_choice, to_seconds
 from gossipfl.data.cells.day_first import DayFirst
 from gossipfl.data.cells.moments import read_parts
 from gossipfl.data.cells.numbers import (
@@ -188,6 +188,7 @@ class Counts:
 
     parser: NumberParser
     blocks: list[NDArray[np.float64]] = field(factory=list)
+    note: str = ""
 
     def put(self, cells: Any) -> None:
         if isinstance(cells, PlainColumn):
@@ -201,6 +202,7 @@ class Counts:
     ) -> Column:
         counts = np.concatenate(self.blocks) if self.blocks else np.empty(0)
         counts[~np.isfinite(counts)] = math.nan
+        self.note = describe_choice(name, counts)
         values, utc, count_s = to_seconds(name, counts)
         return Column(name=name, kind="times", values=values, utc=utc, count_s=count_s)
 

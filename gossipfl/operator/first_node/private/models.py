@@ -156,7 +156,8 @@ class PrivateModel:
         table = timeline.table
         self._may_be_sample |= may_be_sample(table)
         times = rows.times_of(timeline)
-        if self._privacy.has_days and (days_of_times(times) == NO_DAY).all():
+        lacks_dates = timeline.is_counted or (days_of_times(times) == NO_DAY).all()
+        if self._privacy.has_days and lacks_dates:
             raise DataError(NEEDS_TIMES.format(source=table.source))
         units = [(column.name, column.measured_in) for column in table.columns]
         named = (name_at(name, table.header) or name for name in self._targets)
