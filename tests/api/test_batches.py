@@ -55,14 +55,15 @@ def test_columns_give_each_row_its_value_and_its_id(kind):
     ]
 
 
-def test_durations_and_times_of_day_are_seconds_and_dates_are_texts():
+def test_durations_are_seconds_and_dates_and_times_of_day_are_texts():
     row = [
         dt.timedelta(minutes=2),
         np.timedelta64(10**9, "ns"),
         dt.time(1, 0, 5),
         dt.date(2027, 1, 2),
     ]
-    assert as_json([*row, np.datetime64("NaT", "s")]) == [120, 1, 3605, "2027-01-02", None]
+    texts = ["01:00:05.000000", "2027-01-02"]
+    assert as_json([*row, np.datetime64("NaT", "s")]) == [120, 1, *texts, None]
 
 
 def test_an_index_of_times_is_the_time_of_each_row():

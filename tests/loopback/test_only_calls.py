@@ -1,5 +1,6 @@
 """Real nodes that have no other rows than those of calls."""
 
+import datetime as dt
 import http.client
 import json
 import os
@@ -202,3 +203,39 @@ def test_a_time_of_day_is_learnt_and_one_odd_cell_spoils_no_lesson(tmp_path, odd
         node.wait(150, timeout_s=DEADLINE_S)
         answers = [node.ask({"time": text})["value"] for text in ("3:15", "19:15")]
     assert answers == pytest.approx([17, 21], abs=1)
+
+
+@pytest.mark.parametrize(
+    ("name", "form", "feature"),
+    [
+        ("time", lambda hour: f"{hour}:30", "time in s"),
+        ("time", lambda hour: dt.time(hour, 30), "time in s"),
+        ("time", lambda hour: 3600 * hour + 1800, "time"),  # as 0.12 has stored a `datetime.time`
+        ("time (h)", lambda hour: dt.time(hour, 30), "time (h)"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:time. not converted from s")
+def test_all_forms_of_a_time_of_day_mean_the_same(run, tmp_path, name, form, feature):
+    hours = [3, 7, 12, 16, 19, 23] * 10
+    values = [21 if 7 <= hour < 22 else 17 for hour in hours]
+    with gossipfl.Node(tmp_path / "node", target="setpoint", interval_s=0.02, **OFFLINE) as node:
+        node.learn(values, readings=[{name: form(hour)} for hour in hours])
+        node.wait(150, timeout_s=DEADLINE_S)
+        model = node.model()
+        asked = "3:30", dt.time(3, 30), "12:30", dt.time(12, 30)
+        for answerer in node, model:
+            answers = [answerer.ask({name: each})["value"] for each in asked]
+            assert answers == pytest.approx([17, 17, 21, 21], abs=1)
+    (tmp_path / "asked.csv").write_text(f"{name}\n3:30:00\n12:30:00\n")
+    assert np.ravel(model.predict(tmp_path / "asked.csv")) == pytest.approx([17, 21], abs=1)
+    model.save(path := tmp_path / "model.gfl")
+    said = run("export", str(tmp_path / "model.npz"), "--model", str(path))
+    assert f"in this order: {feature}" in "".join(said[1:])
+
+
+def test_a_time_of_day_as_a_result_is_a_number_of_seconds(tmp_path):
+    rows = [{"shift": row % 2, "wake": dt.time(6 + 2 * (row % 2))} for row in range(60)]
+    with gossipfl.Node(tmp_path / "node", target="wake", interval_s=0.02, **OFFLINE) as node:
+        node.learn(rows)
+        node.wait(150, timeout_s=DEADLINE_S)
+        assert node.ask({"shift": 1})["value"] == pytest.approx(8 * 3600, abs=1800)

@@ -125,12 +125,12 @@ def is_open_clock(text: str) -> bool:
 def read_clock(text: str, unit: str = "") -> float | None:
     """The number for a reading such as "7:30" or "7:30 pm", or None for other texts.
 
-    unit: of the number, by default hours. As in a file, "7:30" below minutes is 7.5 of them.
+    unit: of the number, by default seconds. As in a file, "7:30" below minutes is 7.5 of them.
     """
     parts = read_parts(text) if ":" in text else None
     if parts is None or parts.date is not None or parts.zone_s is not None:
         return None
-    unit_s = time_unit_s(unit) if unit else HOUR_S
+    unit_s = time_unit_s(unit or "s")
     if unit == "min" and is_open_clock(text):
         unit_s = HOUR_S
     return parts.seconds / unit_s if unit_s else None

@@ -31,6 +31,8 @@ AHEAD_S: Final = 60.0
 # Sets of names whose meaning is remembered.
 NAME_SETS_MAX: Final = 16
 _DIGIT: Final = re.compile(r"\d")
+# A `datetime.time` in JSON. As a result it is a number, while "7:30" can name a class.
+_TIME_OBJECT: Final = re.compile(r"\d\d:\d\d:\d\d\.\d{6}")
 
 Remarks = tuple[list[str], str]
 """For a receipt: the names of the readings that are not stored, and a note or ""."""
@@ -85,6 +87,8 @@ def read_cell(value: object) -> float | str:
     """That of a target. True and false are classes."""
     if isinstance(value, bool):
         return str(value).lower()
+    if isinstance(value, str) and _TIME_OBJECT.fullmatch(value):
+        value = read_clock(value)
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
         return float(value)
     if isinstance(value, str) and len(value) <= TEXT_MAX and value.strip() and value.isprintable():

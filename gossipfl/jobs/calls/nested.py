@@ -3,6 +3,7 @@
 from typing import Final, NamedTuple
 
 from gossipfl.common.vocabulary.names import split_unit
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import stated_unit, unit_of_name
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.records.documents.leaves import TOO_MANY, flatten
@@ -83,5 +84,7 @@ def _is_reading(name: str, value: object) -> bool:
 
 
 def _is_moment(value: object) -> bool:
-    """A small number is a duration, such as the time in an oven."""
-    return isinstance(value, str) or (isinstance(value, float) and value >= DATED_FROM_S)
+    """A small number is a duration, such as the time in an oven. A time of day is a reading."""
+    if isinstance(value, str):
+        return read_clock(value) is None
+    return isinstance(value, float) and value >= DATED_FROM_S

@@ -111,13 +111,13 @@ def simplify(value: Any) -> object:
 
 
 def _simplify_time(value: Any) -> str | float | None:
-    """Moments become ISO 8601. Durations and times of day become seconds, as in a file."""
+    """Durations become seconds. A time of day stays a text, because its input has the unit."""
     if isinstance(value, date):
         return value.isoformat()
     if isinstance(value, timedelta):
         return value.total_seconds()
     if isinstance(value, time_of_day):
-        return 3600 * value.hour + 60 * value.minute + value.second + value.microsecond / 1e6
+        return value.strftime("%H:%M:%S.%f")
     if np.isnat(value):
         return None
     if isinstance(value, np.timedelta64):

@@ -195,11 +195,11 @@ class LessonModels:
         )
         disclosed = tuple((name, name) for name, _ in config.columns if find_name(name, headings))
         columns = {heading: [row.get(heading) for row in rows] for heading in headings}
-        hours = tuple((name, "h") for name in _find_clocks(lessons) if name in headings)
+        units = tuple((name, "s") for name in _find_clocks(lessons) if name in headings)
         newest_s = max((lesson.given_s for lesson in lessons), default=0.0)
         data = InMemory.of(ListRows(SOURCE, columns, newest_s))
         try:
-            sample = NodeConfig(data=data, columns=disclosed, decimal=".", unit=hours)
+            sample = NodeConfig(data=data, columns=disclosed, decimal=".", unit=units)
             (made,) = with_models(
                 self._definitions.joined.cluster, [Task(options)], sample, classes
             )
@@ -214,7 +214,7 @@ class LessonModels:
 
 
 def _find_clocks(lessons: Sequence[Result]) -> list[str]:
-    """Readings such as "7:30". Their inputs get a unit, because a file has them in seconds."""
+    """Readings such as "7:30". Their inputs get the unit, so that an export can state it."""
     cells = (pair for lesson in lessons for pair in lesson.readings[-1].items())
     return sorted({key for key, cell in cells if isinstance(cell, str) and read_clock(cell)})
 

@@ -194,7 +194,7 @@ def test_an_id_collects_no_rows_across_a_long_pause(pause_s, rows, is_stated):
 
 @pytest.mark.parametrize(
     ("text", "unit", "number"),
-    [("7:30", "", 7.5), ("7:30 PM", "h", 19.5), ("7:30", "s", 27_000), ("7:30", "min", 7.5)],
+    [("7:30", "", 27_000), ("7:30 PM", "h", 19.5), ("7:30", "s", 27_000), ("7:30", "min", 7.5)],
 )
 def test_a_time_of_day_is_a_number_in_the_unit_of_its_input(text, unit, number):
     schema = Schema(columns=["time"], recipe=[ColumnRule(unit=unit)], target="power")
