@@ -187,6 +187,7 @@ def _watch(
             server.token,
             steering,
             labelling=viewer.links.labelling,
+            obey=viewer.obey,
             timeline=viewer.timeline,
         ).routes()
         async with trio.open_nursery() as nursery:

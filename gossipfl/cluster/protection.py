@@ -90,7 +90,7 @@ Release = tuple[Item, str]
 # The only items that an owner can release, and what each release discloses.
 RELEASABLE: Final[Mapping[Item, str]] = {
     "alarms": "Viewers will see this device's alarm rules, which of its machines has an alarm or "
-    "silent sensors, since when, and whether the alarm is acknowledged",
+    "silent sensors, since and until when, and whether the alarm is acknowledged",
     "signatures": "All members of the cluster will learn that this device has had “{word}”, which "
     "sensors reacted, and roughly how much",
 }

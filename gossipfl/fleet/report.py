@@ -15,7 +15,7 @@ from attrs import evolve, frozen
 from gossipfl.common.machine_names import MACHINES_MAX
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.fleet import vitals
-from gossipfl.fleet.view import GAPS_MAX, Alarm, AlarmRecord
+from gossipfl.fleet.view import ENDED_MAX, GAPS_MAX, Alarm, AlarmRecord, EndedAlarm
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.protocol.wire.viewing import REPORT_MAX, TIME_MAX_S
 from gossipfl.tasks.teaching.labels import Fault, Label
@@ -41,6 +41,7 @@ class MachineReport:
     answer: see `DeviceView`.  outlooks: (target, `Prediction.outlook`) of its forecasts.
     acknowledged: the subjects of the alarms that a person has acknowledged on the device.
     question: (problem, advice) of an open one. Only viewers get it.
+    ended: see `DeviceView.ended_alarms`.
     """
 
     name: str = ""
@@ -52,6 +53,7 @@ class MachineReport:
     outlooks: tuple[tuple[str, str], ...] = ()
     acknowledged: tuple[str, ...] = ()
     question: tuple[str, str] | None = None
+    ended: tuple[EndedAlarm, ...] = ()
 
 
 @frozen(kw_only=True)
@@ -84,6 +86,7 @@ class DeviceReport:
                     *(each.vitals.troubles, each.fault, each.answer),
                     [_pack_alarm(alarm, has_record=True) for alarm in each.alarms],
                     each.acknowledged,
+                    each.ended,
                     each.question and each.question[1],
                     [(task, found.classes) for task, found in each.tasks],
                 )
@@ -129,7 +132,9 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     rows = [*map(row, machines)]
     rules = [each[:TEXT_MAX] for each in report.rules[:LISTED_MAX]]
     words = report.words[:LISTED_MAX]
-    more = [report.title, report.releases_alarms, report.withholds_alarms]
+    # Apart from the rows, in which 0.12 would take a further field for a question.
+    ended = {each.name: _pack_ended(each.ended, has_days) for each in machines if each.ended}
+    more = [report.title, report.releases_alarms, report.withholds_alarms, ended]
     while more and not more[-1]:
         more.pop()
     return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *more)))
@@ -144,11 +149,17 @@ def _pack_alarm(alarm: Alarm, *, has_record: bool) -> tuple[object, ...]:
     return *fields, (record.crossings, record.until_s, record.gaps, record.unread_s)
 
 
+def _pack_ended(alarms: tuple[EndedAlarm, ...], are_all: bool) -> list[tuple[object, ...]]:
+    chosen = alarms if are_all else alarms[-1:]
+    return [(each.rule[:TEXT_MAX], each.since_s, each.until_s, each.is_seen) for each in chosen]
+
+
 def decode_report(packed: bytes) -> DeviceReport:
     """The caller has to check `page`. Raises RemoteProtocolError."""
     with _malformed():
         rows, words, page, rules, addresses, *more = msgpack.unpackb(packed, use_list=False)
-        machines = tuple(map(_machine, rows[:MACHINES_MAX]))
+        ended = dict(more[3]) if more[3:] else {}
+        machines = tuple(_machine(row, ended) for row in rows[:MACHINES_MAX])
         names = {each.name for each in machines}
         if not machines or len(names) < len(machines) or ("" in names) != (len(machines) == 1):
             raise ValueError
@@ -164,7 +175,7 @@ def decode_report(packed: bytes) -> DeviceReport:
         )
 
 
-def _machine(row: Any) -> MachineReport:
+def _machine(row: Any, ended: dict[str, Any]) -> MachineReport:
     name, own, tasks, alarms, fault, answer, outlooks, *more = row
     if fault is not None:
         word, is_sure, since_s, *_ = fault
@@ -179,7 +190,12 @@ def _machine(row: Any) -> MachineReport:
         outlooks=tuple((readable(key), readable(text)) for key, text in outlooks[:LISTED_MAX]),
         acknowledged=tuple(map(readable, more[0][:LISTED_MAX])) if more else (),
         question=_question(*more[1]) if more[1:] else None,
+        ended=tuple(_ended(*each) for each in ended.get(name, ())[-ENDED_MAX:]),
     )
+
+
+def _ended(rule: object, since_s: float, until_s: float, is_seen: object, *_: object) -> EndedAlarm:
+    return EndedAlarm(readable(rule), round(_time(since_s)), round(_time(until_s)), bool(is_seen))
 
 
 def _alarm(rule: object, since_s: float, quiet_s: float | None, *more: Any) -> Alarm:

@@ -4,7 +4,7 @@ All times are Unix times.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final, Protocol
 
 import msgpack
@@ -67,7 +67,7 @@ _SHOWN_AS_SENT: Final = fields_dict(Vitals).keys() & fields_dict(DeviceView).key
 class Log(Protocol):
     """Takes events: the `Observer` of the viewer."""
 
-    def emit(self, event_name: str, /, **fields: str | None) -> None:
+    def emit(self, event_name: str, /, **fields: str | int | None) -> None:
         """Report an event."""
 
 
@@ -103,6 +103,7 @@ class Roster:
     """All devices that the viewer knows, by their member id.
 
     revision: increases with each change, except for newer signs of life.
+    on_report: gets a machine's name, its last report and its new one, unless that hides alarms.
     """
 
     def __init__(
@@ -134,6 +135,7 @@ class Roster:
         self._named: dict[bytes, tuple[Id, float]] = {}
         self.revision = 0
         self.timeline = Timeline()
+        self.on_report: Callable[[str, MachineReport, MachineReport], None] = lambda *_: None
 
     def __len__(self) -> int:
         return len(self._devices)
@@ -235,14 +237,22 @@ class Roster:
         """The cluster has a new definition.  tasks: see `MachineReport`, the first one first."""
         self._tasks, self._unshown = tasks, unshown
         self._targets = next(iter(tasks.values()), None)
-        for member, device in self._devices.items():
-            self.note_report(member, device.report)
+        for device in self._devices.values():
+            self._read_report(device, device.report)
         self.revision += 1
 
     def note_report(self, member: Id, report: DeviceReport) -> None:
-        """What the member says about its machines. Tasks of other definitions are left out."""
+        """What the member says about its machines."""
         if (device := self._devices.get(member)) is None:
             return
+        before = {each.name: each for each in device.report.machines}
+        self._read_report(device, report)
+        for name, sender, _, machine in self._machines():
+            if sender == member and not report.withholds_alarms:
+                self.on_report(name, before.get(machine.name, MachineReport()), machine)
+
+    def _read_report(self, device: Device, report: DeviceReport) -> None:
+        """Tasks of other definitions are left out."""
         tasks = self._tasks
         device.report = report
         device.reported = {
@@ -334,7 +344,7 @@ class Roster:
             self.timeline.mark(now_s, "joined", device.name)
         elif device.is_silent:
             self.timeline.mark(now_s, "back", device.name)
-            self._log.emit("member.revived", peer=device.name, by=None)
+            self._log.emit("member.revived", peer=device.name, by=None, since_s=int(now_s))
         self.revision += device.heard_s is None or device.is_silent
         device.heard_s = now_s
         device.is_silent = False
@@ -347,7 +357,7 @@ class Roster:
         device.is_silent = True
         self.revision += 1
         self.timeline.mark(device.heard_s, "silent", device.name)
-        self._log.emit("member.died", peer=device.name, by=None)
+        self._log.emit("member.died", peer=device.name, by=None, since_s=int(device.heard_s))
 
     def silent_among(self, starts: Iterable[bytes]) -> list[Id]:
         """The silent devices whose ids begin like this."""
@@ -530,7 +540,7 @@ class Roster:
                 known = name, serial, roles, until_s, heard_s, silent
                 predictions = self._predictions_in(vitals)
                 self._devices[id] = Device(*known, codes, vitals, trend, predictions=predictions)
-                self.note_report(id, decode_report(report))
+                self._read_report(self._devices[id], decode_report(report))
         except ValueError, TypeError, RemoteProtocolError, msgpack.UnpackException:
             return
 

@@ -11,7 +11,7 @@ from gossipfl.common.json_records import INLINE, OMIT_NONE
 from gossipfl.common.listing import first_names
 from gossipfl.fleet.groups import GroupStatus
 from gossipfl.fleet.succession import Succession
-from gossipfl.fleet.view import AddressView, Alarm, SensorView, Silence
+from gossipfl.fleet.view import AddressView, Alarm, EndedAlarm, SensorView, Silence
 from gossipfl.learning.quality import Basis, is_useless
 from gossipfl.learning.verdicts import Gain, Growth
 from gossipfl.tasks.live.predictions import Fault, Prediction
@@ -142,6 +142,7 @@ class MachineStatus:
     early_alarms: list[str]
     rules: dict[str, list[str]] = Factory(dict)
     limit_units: dict[str, str] = Factory(dict)
+    ended_alarms: tuple[EndedAlarm, ...] = ()
     readings: int | None
     live: LiveStatus | None = field(metadata=INLINE)
 

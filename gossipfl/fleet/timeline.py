@@ -11,6 +11,7 @@ import msgpack
 from attrs import define, field
 
 from gossipfl.fleet.vitals import Vitals
+from gossipfl.learning.quality import ROWS_MIN
 
 POINTS_MAX: Final = 60
 MARKS_MAX: Final = 200
@@ -22,15 +23,16 @@ JUMP_S: Final = 1.0
 
 # The share of wrong answers, the root mean squared error, or the loss of an app.
 Measure = Literal["share", "error", "loss"]
-Happening = Literal["joined", "silent", "back", "definition"]
+Happening = Literal["joined", "silent", "back", "revoked", "definition"]
 
 
 class Point(NamedTuple):
-    """A point without errors interrupts its curve."""
+    """A point without errors interrupts its curve.  outcome: of the gain, "few" (rows), or ""."""
 
     time_s: float
     together: float | None = None
     alone: float | None = None
+    outcome: str = ""
 
 
 class Mark(NamedTuple):
@@ -89,17 +91,20 @@ class Timeline:
     def note(self, name: str, vitals: Vitals, now_s: float) -> None:
         """Add the errors that a device reports."""
         gain = vitals.gain
+        few = "few" if (vitals.validation_rows or ROWS_MIN) < ROWS_MIN else ""
         if gain is not None and gain.helped is not None:  # anomaly detection has no errors
             self.curves.pop(name, None)
         elif gain is not None and gain.together is not None:
-            point = Point(now_s, gain.together, gain.alone)
+            point = Point(
+                now_s, gain.together, gain.alone, "few" if gain.has_few_rows else gain.outcome
+            )
             self._add(name, point, "share" if gain.is_share else "error", gain.unit)
         elif vitals.accuracy is not None:
-            self._add(name, Point(now_s, 1 - vitals.accuracy), "share")
+            self._add(name, Point(now_s, 1 - vitals.accuracy, outcome=few), "share")
         elif vitals.error is not None:
-            self._add(name, Point(now_s, vitals.error), "error")
+            self._add(name, Point(now_s, vitals.error, outcome=few), "error")
         elif vitals.loss is not None and self.has_target:
-            self._add(name, Point(now_s, vitals.loss), "loss")
+            self._add(name, Point(now_s, vitals.loss, outcome=few), "loss")
         elif name in self.curves:
             self.curves[name].interrupt()
 
@@ -131,7 +136,7 @@ class Timeline:
     def mark(self, time_s: float, kind: Happening, subject: str) -> None:
         if kind == "silent" and subject in self.curves:
             self.curves[subject].interrupt()
-        if kind in ("silent", "back") or time_s > self.settled_s:
+        if kind in ("silent", "back", "revoked") or time_s > self.settled_s:
             self.marks.append(Mark(time_s, kind, subject))
 
     def encode(self) -> bytes:

@@ -16,6 +16,8 @@ from gossipfl.tasks.teaching.labels import Fault
 GAPS_MAX: Final = 10
 # The unit in which a limit is written, with the factor and offset from it to that of the readings.
 type LimitScale = tuple[str, float, float]
+# Of one machine.
+ENDED_MAX: Final = 32
 
 
 @frozen(kw_only=True)
@@ -62,6 +64,16 @@ class Alarm:
     since_s: float
     quiet_since_s: float | None = None
     record: AlarmRecord | None = None
+
+
+@frozen
+class EndedAlarm:
+    """since_s, until_s: whole Unix times.  is_seen: a person has acknowledged or muted it."""
+
+    rule: str
+    since_s: float
+    until_s: float
+    is_seen: bool = False
 
 
 @frozen(kw_only=True)
@@ -203,6 +215,7 @@ class DeviceView:
     neighbours: names of the devices to which it has links.
     predictions: for each target of the model. Empty if the device keeps them to itself.
     alarm_rules: all alarms that the owner wants, and `alarms` those that hold now.
+    ended_alarms: the newest of those that have ended, the oldest first.
     hides_alarms: this computer does not get its alarms, so their absence says nothing.
     silences: what has been silent for much longer than usual.
     tells_silence: whether the device has told this viewer if its rows or sensors are silent.
@@ -253,6 +266,7 @@ class DeviceView:
     predictions: tuple[Prediction, ...] = ()
     alarms: tuple[Alarm, ...] = ()
     alarm_rules: tuple[str, ...] = ()
+    ended_alarms: tuple[EndedAlarm, ...] = ()
     hides_alarms: bool = False
     silences: tuple[Silence, ...] = ()
     tells_silence: bool = False
@@ -312,6 +326,15 @@ class FleetView:
     words: tuple[str, ...] = ()
     privacy: str = ""
     withholding: tuple[str, ...] = ()
+
+
+def unseen(alarms: Iterable[EndedAlarm]) -> dict[str, list[EndedAlarm]]:
+    """Those that no person has seen, by their rule."""
+    found: dict[str, list[EndedAlarm]] = {}
+    for each in alarms:
+        if not each.is_seen:
+            found.setdefault(each.rule, []).append(each)
+    return found
 
 
 def sort_devices(devices: Iterable[DeviceView]) -> tuple[DeviceView, ...]:

@@ -7,7 +7,7 @@ from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from gossipfl.common.local_time import local_time
-from gossipfl.fleet.view import AlarmRecord, LimitScale, Silence, Silent
+from gossipfl.fleet.view import AlarmRecord, EndedAlarm, LimitScale, Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
 
@@ -144,6 +144,13 @@ def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool
     if record.unread_s is not None:
         parts.append(f"no readings since {day_and_hour(record.unread_s, now_s)}")
     return ", ".join(parts)
+
+
+def describe_ended(alarms: Sequence[EndedAlarm], now_s: float) -> str:
+    """Of one rule. Such as "held from 11:32 to 11:36", or "held repeatedly, last from ..."."""
+    last = max(alarms, key=lambda each: each.until_s)
+    times = from_to(last.since_s, last.until_s, now_s)
+    return f"held {times}" if len(alarms) == 1 else f"held repeatedly, last {times}"
 
 
 def from_to(since_s: float, until_s: float, now_s: float) -> str:

@@ -287,6 +287,13 @@ class JobContext(Context):
         is_allowed = self.agreement.protection.is_plain("predictions")
         return is_offered and is_allowed and not self.config.hide_predictions
 
+    @property
+    def alarm_audience(self) -> str:
+        """Why viewers get alarms now, or "". They get past ones only for the same reason."""
+        if self.protection.is_released("alarms"):
+            return "disclosed"
+        return "shared" if self.shares_predictions else ""
+
     def shows_predictions_to(self, reader: "Certificate") -> bool:
         """Whether this member gets predictions and alarms. The signed role decides."""
         return reader.is_viewer and self.shares_predictions

@@ -246,6 +246,7 @@ class OwnFleet:
             fault=seen.fault,
             alarms=seen.alarms,
             alarm_rules=machine.alarms.rules if machine.alarms else (),
+            ended_alarms=machine.alarms.ended.of() if machine.alarms else (),
             silences=progress.silences,
             quick_layer=seen.quick_layer,
             delivery=machine.alarms.desk.delivery if machine.alarms else None,

@@ -55,6 +55,9 @@ class Viewed:
             # Its command repeats the device's --columns.
             is_sent = question is not None and self._may_leave(" ".join(question))
             described = await describe(machine, reader)
+            if machine.alarms is not None and (is_shown or is_released):
+                ended = machine.alarms.ended.of(audience=self._context.alarm_audience)
+                described = evolve(described, ended=ended)
             machines.append(evolve(described, question=question if is_sent else None))
         rules = alarms.rules if alarms is not None and (is_shown or is_released) else ()
         return DeviceReport(
@@ -81,6 +84,7 @@ class Viewed:
             machine,
             alarms=tuple(each for each in machine.alarms if self._may_leave(each.rule)),
             acknowledged=tuple(filter(self._may_leave, machine.acknowledged)),
+            ended=tuple(each for each in machine.ended if self._may_leave(each.rule)),
         )
 
     async def _report_alarms(self, machine: Machine, reader: Certificate) -> MachineReport:

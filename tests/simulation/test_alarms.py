@@ -107,7 +107,8 @@ async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path
             assert viewer.view().devices[0].name == second.name
             assert shown(viewer)[first.name].alarm_rules == ("right",)
             (note,) = (each for each in viewer.notes(second.name) if each.event == "alarm.began")
-            assert (note.text, note.is_problem) == (f"{second.name}: right.", True)
+            assert note.text.startswith(f"{second.name}: right, since ")
+            assert note.is_problem
 
 
 async def test_rows_between_two_looks_and_during_a_restart_count(autojump_clock, tmp_path, rng):

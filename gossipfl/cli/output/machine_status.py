@@ -9,7 +9,8 @@ from gossipfl.cli.output.live_status import brief_live_lines, live_lines, missin
 from gossipfl.cli.output.moments import describe_moment
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.status import MachinesStatus, MachineStatus
-from gossipfl.fleet.words import describe_record
+from gossipfl.fleet.view import unseen
+from gossipfl.fleet.words import describe_ended, describe_record
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.tasks.live.deviations import describe_change
 from gossipfl.tasks.live.live_task import LiveTask
@@ -128,6 +129,9 @@ def alarm_lines(watched: MachinesStatus) -> Lines:
             text += f"; no new rows since {describe_moment(alarm.quiet_since_s)}"
         rows.append(("alarm", text))
     for machine in watched.machines:
+        for rule, ended in unseen(machine.ended_alarms).items():
+            text = f"{clean_text(rule)} {describe_ended(ended, time.time())}"
+            rows.append(("ended", f"{text}; `gossipfl alarm acknowledge` removes this line"))
         for rule, kinds in machine.rules.items():
             if kinds:
                 subjects = " and ".join(f"the {kind}" for kind in kinds)

@@ -102,8 +102,8 @@ FLOWS: Final = (
          "UsualErrors", "predictions", Need.PREDICTIONS),
     Flow("Labels with their machines and times", "viewers", "LabelRequest LabelAnswer",
          "predictions", Need.PREDICTIONS),
-    Flow("Alarm rules, alarms with machine and time, and their acknowledgement", "viewers",
-         "Report", "alarms", Need.PREDICTIONS),
+    Flow("Alarm rules, present and past alarms with machine and time, and their acknowledgement",
+         "viewers", "Report", "alarms", Need.PREDICTIONS),
     Flow("When the readings of an alarm were missing or came back, and how often they crossed the "
          "limit", "viewers", "Report", "predictions", Need.PREDICTIONS),
     Flow("Which machine has silent sensors, and since when", "viewers", "Vitals Report", "alarms"),

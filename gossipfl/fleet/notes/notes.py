@@ -17,6 +17,8 @@ from gossipfl.tasks.live.deviations import describe_change, describe_sequel
 
 # Longest text of a field, such as an error message.
 FIELD_MAX: Final = 400
+# Seconds after the start of an alarm from which its note says when that was.
+LATE_S: Final = 60
 # The first events of a run. Most of them also occur when a running node opens a model.
 _STARTS: Final = frozenset(
     {"state.volatile", "data.opened", "app.large", "app.opened", "kernels.warming", "node.starting"}
@@ -28,7 +30,9 @@ _OF_DEVICE: Final = frozenset(
 # Notes about many events, whose number says nothing.
 TRENDS: Final = (ROUND, "central.round")
 # Notes whose text says since when.
-_TIMED: Final = (*TRENDS, ANOMALY)
+_TIMED: Final = (*TRENDS, ANOMALY, "alarm.began", "alarm.ended")
+# Each of these gets a note of its own, if the event says when it began.
+_SINGLE: Final = ("alarm.began", "alarm.ended", "member.died", "member.revived")
 # Problems whose end has a note of its own.
 _ENDS_APART: Final = ("alarm.began", "fault.seen")
 _MODES: Final = {
@@ -198,7 +202,7 @@ class Summary:
         day = self._day_of(event["time_s"])
         subject = _subject(name, event)
         # Removed and added again, so that it becomes the last one.
-        key = (day, *subject)
+        key = (day, *subject, str(event.get("since_s") if name in _SINGLE else ""))
         known = self._groups.pop(key) if key in self._groups else None
         group = self._groups[key] = known or _Group(SENTENCES[name], day, event)
         group.add(event)
@@ -286,7 +290,7 @@ def _period(event: Mapping[str, Any]) -> str:
 
 
 def _course(event: Mapping[str, Any]) -> str:
-    """What follows the rule in a note about an alarm. Stored events can lack these fields."""
+    """What follows the subject in a note about an alarm or a silence. Fields can be missing."""
     now_s = event["time_s"]
     has_ended = event.get("until_s") is not None
     parts = [f"It held {from_to(event['since_s'], event['until_s'], now_s)}"] if has_ended else []
@@ -299,6 +303,11 @@ def _course(event: Mapping[str, Any]) -> str:
                     value=record.value, unit=record.unit, limit_scale=record.limit_scale
                 )
             parts.append(describe_record(record, now_s, has_ended=has_ended))
+    since_s = event.get("since_s")
+    if since_s is not None and event["event"] == "member.died":
+        parts.append(f"last seen {day_and_hour(since_s, now_s)}")
+    elif since_s is not None and event["event"] == "alarm.began" and now_s - since_s >= LATE_S:
+        parts.append(f"since {day_and_hour(since_s, now_s)}")
     text = ", ".join(filter(None, parts))
     return text and f"{'.' if has_ended else ','} {text}"
 

@@ -336,7 +336,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "exchange.recovered": Sentence("The model of {peer} is useful again.", about=_PEER),
     "member.joined": Sentence("{peer} joined.", about=_PEER),
     "member.died": _problem(
-        "{peer} is silent.",
+        "{peer} is silent{course}.",
         "Check the power supply and the network.",
         about=_PEER,
         solved_by=("member.revived", "link.up", "link.revoked"),

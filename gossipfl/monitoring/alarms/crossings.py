@@ -21,25 +21,32 @@ KEPT: Final = "past alarms"
 KEPT_BEYOND: Final = "beyond limits"
 # Of each rule, so that a busy door does not push out a rare alarm.
 ENDED_MAX: Final = 100
+# Rules that were changed or removed, and whose alarms stay.
+FORMER_MAX: Final = 20
 # Unix times at which an alarm began and ended, and its record.
 _Entry = tuple[float, float | None, AlarmRecord | None]
 
 
 class Crossings:
-    """Remembers the alarms of limits that have ended, as long as their rules exist."""
+    """Remembers the alarms of limits that have ended, also after a change of their rule."""
 
-    def __init__(self, context: Context, texts: Iterable[str]) -> None:
-        """texts: of all rules."""
+    def __init__(self, context: Context, texts: Collection[str], unruled: Iterable[Change]) -> None:
+        """texts: of all rules.  unruled: see `Reporter`."""
         stored = dict(context.saved.kept.get(KEPT) or ())
         self._journal = context.journal
-        self._ended = {text: tuple(map(_restore, stored.get(text, ()))) for text in texts}
+        former = [text for text in stored if stored[text] and text not in texts][-FORMER_MAX:]
+        self._texts = texts
+        self._ended = {x: tuple(map(_restore, stored.get(x, ()))) for x in (*former, *texts)}
+        self._add([each for each in unruled if each.record is not None])
 
     def note(self, changes: Iterable[Change], limits: Mapping[str, Rule]) -> None:
         """limits: the rules for readings by their text, each with its column as the subject."""
-        ended = [each for each in changes if each.step is Step.ENDED and each.rule in limits]
+        self._add([each for each in changes if each.step is Step.ENDED and each.rule in limits])
+
+    def _add(self, ended: Collection[Change]) -> None:
         for each in ended:
             entry = each.since_s, each.until_s, each.record
-            self._ended[each.rule] = (*self._ended[each.rule], entry)[-ENDED_MAX:]
+            self._ended[each.rule] = (*self._ended.get(each.rule, ()), entry)[-ENDED_MAX:]
         if ended:
             stored = [(text, [*map(_encode, entries)]) for text, entries in self._ended.items()]
             self._journal.put(Kept(KEPT, stored, can_wait=True))
@@ -49,16 +56,22 @@ class Crossings:
         entries = dict(self._ended)
         for each in present:
             entries[each.rule] += ((each.since_s, None, each.record),)
-        return tuple(
-            Limit(
-                rule=text,
-                column=rule.subject,
-                value=None if rule.is_switch or rule.is_text else rule.limit,
-                alarms=tuple((since_s, until_s) for since_s, until_s, _ in entries[text]),
-                records=tuple(record for _, _, record in entries[text]),
-            )
-            for text, rule in limits.items()
-        )
+        former = [
+            _limit(text, None, each) for text, each in entries.items() if text not in self._texts
+        ]
+        return *(_limit(text, rule, entries[text]) for text, rule in limits.items()), *former
+
+
+def _limit(text: str, rule: Rule | None, entries: tuple[_Entry, ...]) -> Limit:
+    """rule: None for a former one, which has no line in the chart."""
+    records = tuple(record for _, _, record in entries)
+    return Limit(
+        rule=text,
+        column=rule.subject if rule else next((each.column for each in records if each), ""),
+        value=None if rule is None or rule.is_switch or rule.is_text else rule.limit,
+        alarms=tuple((since_s, until_s) for since_s, until_s, _ in entries),
+        records=records,
+    )
 
 
 def _encode(entry: _Entry) -> tuple[Any, ...]:

@@ -11,21 +11,29 @@ from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.alarm_rules.message import SILENT
 from gossipfl.fleet.delivery.orders import Action, Order
 from gossipfl.fleet.delivery.windows import Window, plan
-from gossipfl.fleet.view import Delivery
+from gossipfl.fleet.view import Delivery, unseen
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.context import JobContext
 from gossipfl.monitoring.alarms.dispatcher import Dispatcher
+from gossipfl.monitoring.alarms.ended import EndedAlarms
 from gossipfl.runtime.state.maintenance import MaintenanceFile
 
 
 class Desk:
     """Carries out the owner's orders for the alarms of one machine."""
 
-    def __init__(self, context: JobContext, dispatcher: Dispatcher, rules: Collection[str]) -> None:
+    def __init__(
+        self,
+        context: JobContext,
+        dispatcher: Dispatcher,
+        rules: Collection[str],
+        ended: EndedAlarms,
+    ) -> None:
         """context: of the machine.  rules: their texts."""
         self._context = context
         self._dispatcher = dispatcher
         self._rules = rules
+        self._ended = ended
         self._name, self._lock = context.title, trio.Lock()
         self._file = MaintenanceFile(context.config.state, context.machine)
         try:
@@ -50,7 +58,7 @@ class Desk:
         """Whether an order for all machines has an effect on this one."""
         subjects = {"", *self._subjects()}
         if order.action is Action.ACKNOWLEDGE:
-            subjects = {x for each in self.delivery.alarms for x in ("", each.subject.casefold())}
+            subjects = {x for each in self._open() for x in ("", each.casefold())}
         return order.subject.casefold() in subjects
 
     async def obey(self, order: Order) -> str:
@@ -63,9 +71,12 @@ class Desk:
             sentence += ". The disk refuses writes, so a restart would forget this"
         return sentence
 
+    def _open(self) -> Collection[str]:
+        """The subjects that a person can acknowledge."""
+        return {each.subject: each for each in self.delivery.alarms} | unseen(self._ended.of())
+
     def _subjects(self) -> Mapping[str, str]:
-        shown = self.delivery
-        found = *self._rules, SILENT, *(x.subject for x in shown.alarms), *dict(shown.snoozes)
+        found = *self._rules, SILENT, *self._open(), *dict(self.delivery.snoozes)
         return {each.casefold(): each for each in found if each}
 
     def _spelt(self, subject: str) -> str:
@@ -76,12 +87,14 @@ class Desk:
         return subject if subject in self._rules else known.get(subject.casefold(), "")
 
     def _acknowledge(self, order: Order) -> str:
-        found = [x.subject for x in self.delivery.alarms if order.subject in ("", x.subject)]
+        found = [each for each in self._open() if order.subject in ("", each)]
         if not found:
             what = f"“{order.subject}” is not on" if order.subject else "no alarm is on"
             raise ConfigError(f"{self._name}: {what}, so there is nothing to acknowledge")
         self._dispatcher.take([order])
+        self._dispatcher.note_change()
         for each in found:
+            self._ended.see("", each)
             self._context.observer.emit("alarm.acknowledged", peer=self._name, rule=each)
         return f"{self._name}: acknowledged {join_names([f'“{each}”' for each in found])}"
 

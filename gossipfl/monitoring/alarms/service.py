@@ -98,9 +98,10 @@ class Alarms:
         self._reporter = Reporter(context, self._board, outlets, title=context.title)
         self._watching = Watching(context, self._board.texts, unsuited)
         self._readings = _open_readings(context, self._board, early, self._watching)
-        self._crossings = Crossings(context, self._board.texts)
+        self._crossings = Crossings(context, self._board.texts, self._reporter.unruled)
+        self.ended = self._reporter.ended
         self._dispatcher = outlets.dispatcher
-        self.desk = Desk(context, self._dispatcher, self._board.texts)
+        self.desk = Desk(context, self._dispatcher, self._board.texts, self.ended)
         timed = [text for text in self._board.texts if self._has_hours(text)]
         self._beyond = Beyond(context, self._board, timed)
         self._jobs = predictions

@@ -84,6 +84,7 @@ def _own(machine: Machine, is_titled: bool, live: LiveStatus | None) -> MachineS
         untaught_alarms=list(machine.alarms.waiting) if machine.alarms else [],
         early_alarms=machine.alarms.early if machine.alarms else [],
         rules=machine.alarms.watched if machine.alarms else {},
+        ended_alarms=machine.alarms.ended.of() if machine.alarms else (),
         limit_units=machine.alarms.units if machine.alarms else {},
         readings=None if rows is None else rows.readings.seen,
         live=live,

@@ -21,9 +21,8 @@ from gossipfl.tasks.live.predictions import Prediction, reading
 from gossipfl.tasks.live.registry import maker_of
 from gossipfl.tasks.teaching.labels import Fault
 
-# States, alarms and lasting changes in the sentence. Further ones are a number.
+# States and lasting changes in the sentence. Further ones are a number.
 STATES_MAX: Final = 3
-ALARMS_MAX: Final = 6
 CHANGES_MAX: Final = 2
 # Letters of a name that stand for a kind of machine. Fewer are an abbreviation.
 KIND_MIN: Final = 3
@@ -74,22 +73,20 @@ def _fault_of(device: DeviceView) -> Fault | None:
 
 def describe_alarms(view: FleetView) -> list[str]:
     """A sentence for each rule that holds, such as "Alarm at pump3: clogged since 10:12."."""
-    rules: dict[str, list[tuple[str, float]]] = {}
+    rules: dict[str, dict[str, float]] = {}
     for device in view.devices:
         fault = _fault_of(device)
         said = {key_of(each) for each in (UNUSUAL, fault.word)} if fault else set()
         for alarm in device.alarms:
             condition = _HOLDING.sub("", clean_text(alarm.rule))
             if key_of(condition) not in said:
-                rules.setdefault(condition, []).append((device.name, alarm.since_s))
-    found = [
-        f"Alarm at {join_names([name for name, _ in places])}: {_shorten(condition)}"
-        f"{common_since([time_s for _, time_s in places], view.now_s)}."
+                places = rules.setdefault(condition, {})
+                places[device.name] = min(alarm.since_s, places.get(device.name, math.inf))
+    return [
+        f"Alarm at {join_names([*places])}: {condition}"
+        f"{common_since([*places.values()], view.now_s)}."
         for condition, places in rules.items()
     ]
-    if len(found) > ALARMS_MAX:
-        found[ALARMS_MAX - 1 :] = [f"{len(found) - ALARMS_MAX + 1} more alarms."]
-    return found
 
 
 def describe_changes(view: FleetView) -> list[str]:

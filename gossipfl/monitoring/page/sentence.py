@@ -8,8 +8,16 @@ from attrs import frozen
 from gossipfl.common.listing import join_names
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
-from gossipfl.fleet.view import PROBLEMS, Condition, DeviceView, FleetView, by_device
-from gossipfl.fleet.words import common_since
+from gossipfl.fleet.view import (
+    PROBLEMS,
+    Condition,
+    DeviceView,
+    EndedAlarm,
+    FleetView,
+    by_device,
+    unseen,
+)
+from gossipfl.fleet.words import common_since, describe_ended
 from gossipfl.monitoring.page.machines import (
     describe_alarms,
     describe_changes,
@@ -35,12 +43,16 @@ class Concern:
 
     names: the devices or machines whose own problem and advice it states.
     is_urgent: it is a silence, an alarm or a fault.
+    is_alarm: it is a present alarm, or an ended one.
+    unseen: machine and rule of the ended alarms that a person can mark as seen.
     """
 
     text: str
     advice: str = ""
     names: tuple[str, ...] = ()
     is_urgent: bool = False
+    is_alarm: bool = False
+    unseen: tuple[tuple[str, str], ...] = ()
 
 
 @frozen
@@ -102,7 +114,8 @@ def describe_faults(view: FleetView) -> list[str]:
 
 def needs_attention(device: DeviceView) -> bool:
     """Whether it has a problem, an alarm or an anomaly, or hides its alarms."""
-    has_event = bool(device.alarms or device.fault) or device.is_unusual
+    has_alarm = bool(device.alarms or unseen(device.ended_alarms))
+    has_event = has_alarm or bool(device.fault) or device.is_unusual
     return device.hides_alarms or has_event or device.condition in PROBLEMS
 
 
@@ -110,8 +123,11 @@ def _find_concerns(view: FleetView) -> Iterator[Concern]:
     """Silence leads, because it can hide any fault."""
     if away := [each for each in view.devices if each.condition is Condition.SILENT]:
         yield _with_advice(_describe_absence(away, view.now_s), away, is_urgent=True)
-    for text in _describe_events(view):
+    for text in (*describe_silences(view), *describe_words(view)):
         yield Concern(text, is_urgent=True)
+    for text in describe_alarms(view):
+        yield Concern(text, is_urgent=True, is_alarm=True)
+    yield from _find_unseen(view)
     if odd := describe_machines(view, are_odd=True):
         yield Concern(f"{odd}.")
     yield from _find_problems(view)
@@ -119,6 +135,19 @@ def _find_concerns(view: FleetView) -> Iterator[Concern]:
     yield from map(Concern, describe_changes(view))
     for text in _describe_hidden(view):
         yield Concern(text, _ADMIT if view.unshown == NOT_A_VIEWER else _DISCLOSE)
+
+
+def _find_unseen(view: FleetView) -> Iterator[Concern]:
+    """One for each rule with ended alarms that no person has seen, unless it holds again."""
+    rules: dict[str, dict[str, list[EndedAlarm]]] = {}
+    for device in view.devices:
+        for rule, alarms in unseen(device.ended_alarms).items():
+            if all(each.rule != rule for each in device.alarms):
+                rules.setdefault(rule, {})[device.name] = alarms
+    for rule, places in rules.items():
+        times = describe_ended([each for own in places.values() for each in own], view.now_s)
+        text = f"Ended alarm at {join_names([*places])}: {clean_text(rule)} {times}."
+        yield Concern(text, is_alarm=True, unseen=tuple((name, rule) for name in places))
 
 
 def _find_problems(view: FleetView) -> Iterator[Concern]:

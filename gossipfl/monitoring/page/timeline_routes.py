@@ -199,16 +199,17 @@ def _most_frequent(texts: Sequence[str]) -> str:
     return Counter(texts).most_common(1)[0][0] if texts else ""
 
 
-def _describe_points(points: Sequence[Point], factor: int) -> list[list[float | None]]:
+def _describe_points(points: Sequence[Point], factor: int) -> list[list[object]]:
     """The page writes the newest errors. Rounded twice, they could differ from the device's."""
     return [_brief(point, factor, 17 if point is points[-1] else 4) for point in points]
 
 
-def _brief(point: Point, factor: int, digits: int) -> list[float | None]:
+def _brief(point: Point, factor: int, digits: int) -> list[object]:
     errors = (
         float(f"{factor * error:.{digits}g}")
         if error is not None and math.isfinite(error)
         else None
         for error in (point.together, point.alone)
     )
-    return [round(point.time_s, 1), *errors]
+    brief = [round(point.time_s, 1), *errors]
+    return [*brief, point.outcome] if point.outcome else [*brief]

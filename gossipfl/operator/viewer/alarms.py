@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 import attrs
@@ -20,7 +21,7 @@ from gossipfl.fleet.delivery.orders import Action, Order
 from gossipfl.fleet.delivery.routes import rule_text
 from gossipfl.fleet.roster import Roster
 from gossipfl.fleet.shown_predictions import NOT_A_VIEWER
-from gossipfl.fleet.view import Delivery, DeviceView, FleetView, Silent, sort_devices
+from gossipfl.fleet.view import Delivery, DeviceView, FleetView, Silent, sort_devices, unseen
 from gossipfl.jobs.context import JobContext
 from gossipfl.learning.quality import USEFUL_ROUNDS
 from gossipfl.monitoring.alarms.link import is_local
@@ -29,6 +30,7 @@ from gossipfl.monitoring.alarms.policy import written_rules
 from gossipfl.monitoring.alarms.reporter import Reporter
 from gossipfl.monitoring.alarms.rules import open_rules
 from gossipfl.monitoring.alarms.service import KEEP_S
+from gossipfl.operator.viewer.reported_alarms import log_alarms
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.tasks.live.predictions import NewestRow
 
@@ -60,6 +62,8 @@ class FleetAlarms:
         self._wall_clock = context.environment.wall_clock
         self._outlets = Outlets(context, self._origin_of, self._is_sent)
         self._reporter = Reporter(context, self._board, self._outlets)
+        self._ended = self._reporter.ended
+        roster.on_report = partial(log_alarms, context, self._board, self._ended)
         after_s = parse_silence(context.config.silence)
         self._absences = Absences(after_s, context.saved.kept.get(KEPT))
         self._journal = context.journal
@@ -111,15 +115,16 @@ class FleetAlarms:
                 f"`gossipfl watch` can only acknowledge alarms: give {order.action} to a node"
             )
         meant = [
-            (name, alarm.subject)
+            (name, subject)
             for name, delivery in self.deliveries().items()
-            for alarm in delivery.alarms
-            if order.machine in ("", name)
-            and order.subject.casefold() in ("", alarm.subject.casefold())
+            for subject in {x.subject: x for x in delivery.alarms} | unseen(self._ended.of(name))
+            if order.machine in ("", name) and order.subject.casefold() in ("", subject.casefold())
         ]
         if not meant:
             raise ConfigError("no such alarm is on: `gossipfl alarm list` shows the present ones")
+        self.revision += 1
         for name, subject in meant:
+            self._ended.see(name, subject)
             self._stop_reminders(name, subject)
         await self._journal.save()
         return [f"{name}: acknowledged “{subject}”" for name, subject in meant]
@@ -148,7 +153,8 @@ class FleetAlarms:
                 view = self._view()
                 now_s = trio.current_time()
                 present = {device.name for device in view.devices}
-                changes = self._board.forget(seen - present)
+                left = seen - present
+                changes = self._board.forget(left)
                 seen = present
                 untrained = self._roster.untrained(USEFUL_ROUNDS)
                 for device in view.devices:
@@ -157,6 +163,7 @@ class FleetAlarms:
                     changes += self._board.name(device.name, device.fault, found)
                 silences = _once(self._absences.look(view, now_s), view)
                 self._reporter.report([*silences, *changes])
+                self._ended.forget(left)
                 self._follow_acknowledgements()
                 self.revision += len(silences) + len(changes)
                 if silences or now_s - kept_s >= KEEP_S:
@@ -188,6 +195,7 @@ class FleetAlarms:
         present = {each.rule: each for each in (*self._board.of(device.name), *device.alarms)}
         rules = dict.fromkeys((*device.alarm_rules, *self._board.texts))
         device = self._absences.add_to(device)
+        device = attrs.evolve(device, ended_alarms=self._ended.of(device.name))
         return attrs.evolve(device, alarms=tuple(present.values()), alarm_rules=tuple(rules))
 
 

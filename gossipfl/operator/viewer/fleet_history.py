@@ -14,7 +14,7 @@ EVENTS_MAX: Final = 20_000
 # Events about a device. All others are about the viewer itself.
 FLEET_EVENTS: Final = frozenset({
     "member.joined", "member.died", "member.revived", "fleet.problem", "fleet.recovered",
-    "link.revoked", "alarm.began", "alarm.quiet", "alarm.ended",
+    "link.revoked", "alarm.began", "alarm.quiet", "alarm.ended", "alarm.acknowledged",
     "silence.began", "silence.ended",
 })  # fmt: skip
 

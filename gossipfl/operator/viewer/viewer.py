@@ -11,7 +11,7 @@ import trio
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.errors import ConfigError
-from gossipfl.fleet.delivery.orders import parse_payload
+from gossipfl.fleet.delivery.orders import Order, parse_payload
 from gossipfl.fleet.notes.notes import Note
 from gossipfl.fleet.report import TASK_BYTES
 from gossipfl.fleet.roster import Roster
@@ -161,6 +161,10 @@ class Viewer:
         """Ask the linked members for their columns; by their names. See `Offers.collect`."""
         self._offers = await self.links.offers.collect(self.delivery.groups(), targets)
         return self._offers
+
+    async def obey(self, order: Order) -> str:
+        """See `FleetAlarms.acknowledge`."""
+        return ". ".join(await self._alarms.acknowledge(order))
 
     async def _answer_order(self, payload: str = "", machine: str = "", zone: str = "") -> Answer:
         try:

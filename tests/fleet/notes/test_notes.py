@@ -23,7 +23,7 @@ DAY_S = 86_400
 DATED = (ANOMALY, "label.given", "label.corrected", "fault.suspected", "fault.seen")
 MADE = {ROUND: {"quality"}} | {name: {"period"} for name in DATED}
 MADE["anomaly.changed"] = {"change", "sequel", "period"}
-MADE |= {name: {"course"} for name in ("alarm.began", "alarm.ended")}
+MADE |= {name: {"course"} for name in ("alarm.began", "alarm.ended", "member.died")}
 FIELD = re.compile(r"\{(?:first_)?(\w+)\}")
 # The names that the source composes.
 COMPOSED = {
@@ -261,3 +261,13 @@ def test_a_node_without_other_members_is_not_said_to_lack_neighbours():
         "The node now learns alone, until another device of its cluster is online."
     )
     assert text_for("1 of 2 neighbours for 15.0 s").endswith("without enough neighbours.")
+
+
+def test_each_failure_of_a_device_has_a_note_with_the_time_of_its_mark():
+    events = [
+        {"event": "member.died", "time_s": 90.0 + start_s, "peer": "attic", "since_s": start_s}
+        for start_s in (1_700_000_000, 1_700_000_600)
+    ]
+    notes = write_notes(events, lambda _: "today")
+    hours = [time.strftime("%H:%M", time.localtime(each["since_s"])) for each in events]
+    assert [each.text for each in notes] == [f"attic is silent, last seen {x}." for x in hours]

@@ -49,6 +49,7 @@ class Node(Rig):
                 title="attic",
                 machine="",
                 watched_paths=(),
+                alarm_audience="",
                 agreement=DRAFT,
                 job=Job(DRAFT, recorders={"": recorder}),
                 observer=self.observer,

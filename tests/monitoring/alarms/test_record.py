@@ -220,15 +220,18 @@ def test_a_message_has_the_record_and_hides_its_readings_on_request():
     assert "11.3" not in hidden
 
 
-async def test_the_journal_has_the_record_and_counts_the_alarms_of_a_day(node, autojump_clock):
+async def test_the_journal_has_the_start_and_end_of_each_alarm_with_its_record(
+    node, autojump_clock
+):
     async with node.watch("air > 8"):
         for value in (12.0, 9.4):
             await send(node, value, 46)
             await send(node, 6.1, 310)
-    began, ended = write_notes(node.named("alarm.began", "alarm.ended"), lambda _: "")
+    events = sorted(node.named("alarm.began", "alarm.ended"), key=lambda each: each["time_s"])
+    first, _, began, ended = write_notes(events, lambda _: "")
     assert began.text == "attic: air > 8, began at 9.4 °C."
     assert ended.text.startswith("attic: “air > 8” has ended. It held from ")
-    assert began.remark.startswith("2 times since ")
+    assert first.text == "attic: air > 8, began at 12 °C."
 
 
 def test_viewers_get_the_times_of_a_record_and_no_reading():

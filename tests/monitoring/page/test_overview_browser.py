@@ -137,7 +137,7 @@ async def test_versions_and_phrases_stay_whole() -> None:
         for width in range(390, 1300, 70):
             await tab.resize(width, 1300)
             phrase = "document.querySelector('.prediction .more > :last-child')"
-            assert await tab.run(f"{phrase}.textContent") == "15-minute means -1.88 to 789 kW"
+            assert await tab.run(f"{phrase}.textContent") == "15-min averages -1.88 to 789 kW"
             assert await tab.run(f"{phrase}.offsetHeight") < 30
 
 

@@ -242,14 +242,12 @@ def test_silence_comes_before_faults_and_alarms() -> None:
     assert said.index("Silence at pump3") < said.index("leak") < said.index("Alarm at pump2")
 
 
-@pytest.mark.parametrize(
-    ("count", "named", "rest"), [(3, 3, []), (6, 6, []), (9, 5, ["4 more alarms."])]
-)
-def test_up_to_six_alarms_are_named(count: int, named: int, rest: list[str]) -> None:
-    alarms = tuple(Alarm(rule=f"temperature > {each}", since_s=CLOGGED_S) for each in range(count))
+def test_each_alarm_is_named_once() -> None:
+    rules = [*(f"temperature > {each}" for each in range(9)), "temperature > 0 for 5 min"]
+    alarms = tuple(Alarm(rule=rule, since_s=CLOGGED_S) for rule in rules)
     view = FleetView(cluster="home", now_s=NOW_S, devices=(pump(1, "ok", alarms=alarms),))
-    sentences = [f"Alarm at pump1: temperature > {each} since 10:11." for each in range(named)]
-    assert describe_fleet(view) == " ".join([*sentences, *rest])
+    sentences = [f"Alarm at pump1: temperature > {each} since 10:11." for each in range(9)]
+    assert describe_fleet(view) == " ".join(sentences)
 
 
 def room(name: str, *predictions: Prediction, **fields: object) -> DeviceView:

@@ -139,7 +139,7 @@ def test_a_long_curve_keeps_its_ends_and_the_gap_of_a_restart():
     timeline.restore(before.encode())
     for time_s in range(1, 1001):
         timeline.note("pi", Vitals(error=1.0), time_s)
-    times, errors, _ = zip(*timeline.curves["pi"].points, strict=True)
+    times, errors, *_ = zip(*timeline.curves["pi"].points, strict=True)
     assert (len(times), times[-1], errors[:3]) == (POINTS_MAX, 1000, (9, None, 1))
     assert np.diff(times).max() < 2 * 1000 / POINTS_MAX
     assert timeline.marks == before.marks
@@ -152,7 +152,7 @@ def test_errors_of_different_measures_never_share_a_chart():
     for name in "ab":
         timeline.note(name, Vitals(gain=GAIN), 2)
     shown = describe_timeline(StandIn([*map(make_device, "abc")]).view(), timeline)
-    assert shown["curves"] == [{"name": name, "points": [[2, 10, 30]]} for name in "ab"]
+    assert shown["curves"] == [{"name": name, "points": [[2, 10, 30, "few"]]} for name in "ab"]
 
 
 def learning_fleet(count: int) -> tuple[StandIn, Timeline]:
@@ -189,7 +189,7 @@ async def test_a_large_fleet_is_folded_and_gives_way_to_alarms_and_protections(t
         text = await reload("large")
         assert text.count("2 classes") == 20
         assert f"{HOSTILE} joined" in text
-        assert "definition 2" in text
+        assert "new columns or settings" in text
         assert await tab.run(f"{panel}.querySelectorAll('.curve').length") == 200
         assert await tab.run(leads)
         timeline.has_target = False
@@ -230,7 +230,12 @@ async def test_texts_fit_and_agree_with_each_other(tmp_path):
         for width in (390, 1280):
             text = await reload(f"small-{width}", width)
             assert await tab.run(MISFITS) == []
-        for part in ("3 devices joined", "definition 2", "666 model updates", "UTC−09:30"):
+        for part in (
+            "3 devices joined",
+            "new columns or settings",
+            "666 model updates",
+            "UTC−09:30",
+        ):
             assert part in text
         assert "Drift" not in text
 
@@ -246,3 +251,43 @@ async def test_texts_fit_and_agree_with_each_other(tmp_path):
         timeline.tested_on = "other people"
         assert "together" not in (await reload("demo")).lower()
         assert tab.complaints == []
+
+
+@pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed")
+async def test_the_chart_colours_only_what_the_table_confirms():
+    timeline = Timeline(settled_s=0, has_target=True)
+    gains = {"a": uncertain(104), "b": uncertain(102), "new": judged(20, rows=5)}
+    fleet = StandIn([make_device(name, gain=gain) for name, gain in gains.items()])
+    routes = FleetRoutes(fleet, "", timeline=timeline).routes()
+    async with serving(routes) as (_, port), open_browser() as tab:
+
+        async def draw(name: str) -> list[object]:
+            timeline.curves.clear()
+            for time_s in (NOW_S - 90, NOW_S):
+                for device, gain in gains.items():
+                    timeline.note(device, Vitals(gain=gain), time_s)
+            await tab.open(f"http://127.0.0.1:{port}/?{name}")
+            await tab.wait(f"location.search === '?{name}' && document.querySelector('.mean')")
+            find = "document.querySelector('#errors .{}')".format
+            bands = (f"Boolean({find(x)}.getAttribute('d'))" for x in ("saved", "lost"))
+            return await tab.run(f"[{find('end.together')}?.textContent, {', '.join(bands)}]")
+
+        assert await draw("uncertain") == ["103", False, False]
+        gains["a"] = judged(50)
+        assert await draw("sure") == ["76.0", True, False]
+        gains |= {"a": gains["new"], "b": gains["new"]}
+        assert await draw("few") == [None, False, False]
+        assert tab.complaints == []
+
+
+@pytest.mark.skipif(PROGRAM is None, reason="no Chromium is installed")
+async def test_hidden_alarms_are_counted_and_rules_are_shown_as_written():
+    column = "temperature_of_the_`main`_bearing_on_the_drive_side"
+    alarms = tuple(Alarm(rule=f"{column} > {80 + x}", since_s=NOW_S) for x in range(7))
+    away = make_device("shed", condition=Condition.SILENT)
+    routes = FleetRoutes(StandIn([make_device("pump", alarms=alarms), away]), "").routes()
+    async with serving(routes) as (_, port), open_browser() as tab:
+        await tab.open(f"http://127.0.0.1:{port}/")
+        text = await tab.run("document.querySelector('#summary').innerText")
+        assert "2 more alarms" in text
+        assert [f"{column} > {80 + x}" in text for x in range(7)] == [True] * 5 + [False] * 2

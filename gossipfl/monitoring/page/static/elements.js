@@ -17,9 +17,9 @@ export function button(text, onclick, kind = "") {
   return html("button", { type: "button", class: `action ${kind}`, onclick }, text);
 }
 
-/** A text in which commands stand between backquotes. */
+/** A text in which commands stand between backquotes. Other backquotes belong to names, and stay. */
 export function prose(text) {
-  return text.split("`").map((part, place) => (place % 2 ? html("code", {}, part) : part));
+  return text.split(/`((?:gossipfl|--|sudo |pip |systemctl )[^`]*)`/).map((part, place) => (place % 2 ? html("code", {}, part) : part));
 }
 
 /** Wraps the first items, and folds the rest away.  noun: what they are.  wrap: makes an element of items. */
@@ -49,10 +49,15 @@ export function arrange(parent, children) {
   for (const child of [...parent.children]) if (!wanted.has(child)) child.remove();
   children.forEach((child, place) => {
     if (parent.children[place] === child) return;
-    const focused = child.contains(document.activeElement) ? document.activeElement : null;
-    parent.insertBefore(child, parent.children[place] ?? null);
-    focused?.focus({ preventScroll: true });
+    keepFocus(() => parent.insertBefore(child, parent.children[place] ?? null));
   });
+}
+
+/** Moves or replaces elements. The focused one keeps the focus, or leaves it to `heir` if it is gone. */
+export function keepFocus(change, heir = null) {
+  const focused = document.activeElement;
+  change();
+  if (document.activeElement !== focused) (focused.isConnected ? focused : heir)?.focus({ preventScroll: true });
 }
 
 function fill(element, attributes, children) {

@@ -52,7 +52,7 @@ export class Events {
     }, "plain");
     const earlier = () => form.open({ since_s: now() - 3600, until_s: now() });
     this.parts = [
-      html("h3", {}, curves ? "Events and labels" : "Labels"), this.list, this.note, this.rest,
+      html("h3", {}, curves ? "Events and labels" : "Past alarms and labels"), this.list, this.note, this.rest,
       !curves && offers("labels") ? button("Label an earlier time…", earlier, "plain") : "",
     ];
     this.draw();
@@ -60,6 +60,11 @@ export class Events {
 
   follow(device) {
     this.device = device;
+    if (!this.curves && device.ended_alarms !== this.ended) {
+      this.ended = device.ended_alarms;
+      this.alarms = this.ended.map((each) => ({ ...each, column: "", record: null }));
+      this.draw();
+    }
     if (performance.now() / 1000 - this.readAt > LABELS_S) this.read();
   }
 

@@ -28,6 +28,7 @@ export function showMachines(devices, selected, fits, change, isListed) {
   showLegend(machines, change);
   showAxis(machines.filter(({ predictions }) => predictions.some(({ day }) => day.length)));
   const names = new Set(machines.map(({ name }) => name));
+  find("sheet").style.setProperty("--letters", Math.max(...machines.map(({ name }) => name.length)));
   for (const name of rows.keys()) if (!names.has(name)) rows.delete(name);
   const fitting = machines.filter((device) => fits(device) && (only === null ? isListed(device) : labelsOf(device).has(only)));
   arrange(find("machine-rows"), fitting.map((device) => {

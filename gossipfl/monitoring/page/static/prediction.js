@@ -29,7 +29,7 @@ export function showPrediction(device, prediction) {
     prediction.is_young && (learnt === null ? "still learning" : isCalm && "still unsure, reports only gross deviations"),
     isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && !isSilent(device) && since_s && `since ${since(since_s)}`,
     share !== null && `${percent(share)}${isUnsure ? "" : " sure"}`,
-    range && `15-minute means ${range} ${unit}`.trim(),
+    range && `15-min averages ${range} ${unit}`.trim(),
     learnt !== null && learnt < 1 && (isLearning || !prediction.is_young) && `${isLearning ? "" : "still learning, "}${Math.floor(100 * learnt)} %`,
     unusual && `unusual: ${unusual}`,
   ].filter((text) => text);

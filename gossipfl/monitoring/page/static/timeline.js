@@ -22,8 +22,8 @@ const PAIRED_SHARE = 0.75;
 const FEW = 4;
 const MANY = 30;
 // The places in a point.
-const [TIME, TOGETHER, ALONE] = [0, 1, 2];
-const HAPPENINGS = { joined: "joined", silent: "fell silent", back: "came back" };
+const [TIME, TOGETHER, ALONE, OUTCOME] = [0, 1, 2, 3];
+const HAPPENINGS = { joined: "joined", silent: "fell silent", back: "came back", revoked: "revoked" };
 
 export function writeError(error, unit) {
   return error === null ? NONE : `${unit === "%" ? fixed(error, 1) : reading(error)} ${unit}`.trim();
@@ -37,7 +37,7 @@ export function drawTimeline({ curves, marks, unit, tested_on }, width, colourOf
   const since_s = Math.min(first_s, until_s - SPAN_MIN_S);
   const means = Array.from({ length: MEAN_STEPS + 1 }, (_, step) => meanAt(curves, first_s + ((until_s - first_s) * step) / MEAN_STEPS));
   const scale = scaleOf(curves);
-  const [began, together, alone] = [means[0][TOGETHER], ...means.at(-1).slice(TOGETHER)].map((error) => writeError(error, unit));
+  const [began, together, alone] = [means[0][TOGETHER], ...means.at(-1).slice(TOGETHER, OUTCOME)].map((error) => writeError(error, unit));
   const left = Math.max(LEFT, gutterOf(scale) + (unit === "%" ? 2 * LETTER : 0));
   const right = width - Math.max(RIGHT, LEADER + END_DIGIT * Math.max(together.length, alone.length));
   const x = (time_s) => left + ((right - left) * (time_s - since_s)) / (until_s - since_s);
@@ -71,17 +71,17 @@ export function drawTimeline({ curves, marks, unit, tested_on }, width, colourOf
 
 /** One device that has diverged does not flatten the curves of a large fleet. */
 function scaleOf(curves) {
-  const errors = curves.map(({ points }) => points.flatMap((point) => point.slice(TOGETHER)).filter((error) => error !== null));
+  const errors = curves.map(({ points }) => points.flatMap((point) => point.slice(TOGETHER, OUTCOME)).filter((error) => error !== null));
   return valueScale(Math.min(0, ...errors.map((own) => Math.min(...own))), Math.max(0, ...withoutWild(errors.map((own) => Math.max(0, ...own)))));
 }
 
-/** Both means are of the same devices, so that they can be compared. */
+/** Both means are of the same devices, so that they can be compared. One with too few rows counts in neither. */
 function meanAt(curves, time_s) {
-  const present = curves.map(({ points }) => pointAt(points, time_s)).filter((point) => point[TOGETHER] !== null);
+  const present = curves.map(({ points }) => pointAt(points, time_s)).filter((point) => point[TOGETHER] !== null && point[OUTCOME] !== "few");
   const paired = present.filter((point) => point[ALONE] !== null);
   const mean = (points, place) => (points.length ? points.reduce((sum, point) => sum + point[place], 0) / points.length : null);
   if (paired.length < PAIRED_SHARE * present.length) return [time_s, mean(present, TOGETHER), null];
-  return [time_s, mean(paired, TOGETHER), mean(paired, ALONE)];
+  return [time_s, mean(paired, TOGETHER), mean(paired, ALONE), paired.map((point) => point[OUTCOME])];
 }
 
 /** The last point holds until the next report. */
@@ -90,7 +90,7 @@ function pointAt(points, time_s) {
   const [before, after] = [points[place], points[place + 1]];
   if (!before || !after) return before ?? [time_s, null, null];
   const share = (time_s - before[TIME]) / (after[TIME] - before[TIME]);
-  return before.map((value, part) => (value === null || after[part] === null ? value : value + share * (after[part] - value)));
+  return before.map((value, part) => (value === null || after[part] === null || part === OUTCOME ? value : value + share * (after[part] - value)));
 }
 
 function trace(points, part, x, y) {
@@ -101,13 +101,14 @@ function trace(points, part, x, y) {
   }).join("");
 }
 
-/** The error that the cluster saves, and that it adds. */
+/** The error that the cluster saves, and that it adds. As in the table, a difference that can be chance has no colour. */
 function shadeBetween(means, x, y) {
   const steps = means.slice(1).map((point, place) => [means[place], point]).filter((ends) => ends.every((point) => point[ALONE] !== null));
-  return Object.entries({ saved: Math.min, lost: Math.max }).map(([name, choose]) => {
+  return [["saved", Math.min, "less"], ["lost", Math.max, "more"]].map(([name, choose, outcome]) => {
+    const sure = steps.filter((ends) => ends.every((point) => point[OUTCOME].some((each) => (each ?? outcome) === outcome)));
     const alone = (point) => `${x(point[TIME]).toFixed(1)} ${y(point[ALONE]).toFixed(1)}`;
     const other = (point) => `${x(point[TIME]).toFixed(1)} ${y(choose(point[TOGETHER], point[ALONE])).toFixed(1)}`;
-    return svg("path", { class: name, d: steps.map(([from, to]) => `M${alone(from)}L${alone(to)}L${other(to)}L${other(from)}Z`).join("") });
+    return svg("path", { class: name, d: sure.map(([from, to]) => `M${alone(from)}L${alone(to)}L${other(to)}L${other(from)}Z`).join("") });
   });
 }
 
@@ -138,7 +139,7 @@ function groupMarks(marks, x) {
 }
 
 function describeMark(kind, subject) {
-  return kind === "definition" ? `definition ${subject}` : `${subject} ${HAPPENINGS[kind]}`;
+  return kind === "definition" ? "new columns or settings" : `${subject} ${HAPPENINGS[kind]}`;
 }
 
 /** The text of each group takes the lowest line with room. Without one, its `line` is -1. */
@@ -147,7 +148,7 @@ function placeTexts(groups, x, width) {
   return groups.map((marks) => {
     const [{ time_s, kind, subject }] = marks;
     const count = new Set(marks.map((mark) => mark.subject)).size;
-    const text = describeMark(kind, count > 1 && kind !== "definition" ? `${count} devices` : shorten(subject));
+    const text = describeMark(kind, !HAPPENINGS[kind] ? subject : count > 1 ? `${count} devices` : shorten(subject));
     const half = (LETTER * (text.length + 1)) / 2;
     const middle = Math.min(width - half, Math.max(half, x(time_s)));
     const line = lines.findIndex((taken) => taken.every(([from, to]) => middle + half < from || middle - half > to));

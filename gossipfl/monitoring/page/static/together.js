@@ -2,7 +2,7 @@
 
 import { addressOf } from "./address.js";
 import { redrawWith } from "./chart.js";
-import { arrange, find, html, prose, setText } from "./elements.js";
+import { arrange, find, html, keepFocus, prose, setText } from "./elements.js";
 import { get } from "./server.js";
 import { drawTimeline, writeError } from "./timeline.js";
 import { NONE, byName, isCurrent, percent } from "./words.js";
@@ -17,7 +17,7 @@ const NEGLIGIBLE = 0.05;
 const MEASURES = { share: "Wrong answers", error: "Typical error", loss: "Loss" };
 const HIDDEN = "Errors, gains, learnt classes, progress in training and problems with rows stay on each device, because they describe its rows. Its own page and `gossipfl status` show them there.";
 const EMPTY = "No device has measured its error yet. That needs a model, and rows with a label that it has not learnt from.";
-const UNNAMED = "A device's own page names the classes and ranges that it has learnt only from others. It shares only their number.";
+const UNNAMED = "A range of readings is a situation that only other devices have met, such as “outside below -2”. A device's own page names its ranges and classes. It shares only their number.";
 const TESTED = "The demo tests with rows that no device has. A real device measures its gain on its own rows, where it can be smaller.";
 const UNKNOWN = { outcome: "unknown", summary: "not known yet" };
 const SILENT = { outcome: "silent", summary: "does not answer" };
@@ -74,7 +74,7 @@ function place() {
   section.hidden = classList.contains("has-device") || !(timeline.has_target || timeline.curves.length);
   const leads = !section.hidden && timeline.has_target && !classList.contains("has-alarm");
   classList.toggle("together-first", leads);
-  if (leads !== (section.nextElementSibling === main)) main[leads ? "before" : "after"](section);
+  if (leads !== (section.nextElementSibling === main)) keepFocus(() => main[leads ? "before" : "after"](section));
   if (leads && find("mesh").parentElement !== section) find("learnt").before(find("mesh"));
   if (!leads && find("mesh").parentElement === section) find("cards").append(find("mesh"));
 }
