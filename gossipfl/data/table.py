@@ -322,8 +322,10 @@ def joined_column(columns: Sequence[Column]) -> Column:
         codes = [np.array([*(index[w] for w in c.words), -1], np.int32)[c.values] for c in columns]
         return attrs.evolve(first, values=np.concatenate(codes), words=tuple(index))
     if first.kind == "times":
+        if any(column.count_s != first.count_s for column in columns):
+            columns = [column.in_seconds() for column in columns]
         times = np.concatenate([column.values for column in columns])
-        return attrs.evolve(first, values=times, zone_s=columns[-1].zone_s)
+        return attrs.evolve(columns[0], values=times, zone_s=columns[-1].zone_s)
     kind = first.values.dtype  # float64 for totals
     values = [_like(column, first).astype(kind) for column in columns]
     odd = sum(column.odd for column in columns)

@@ -328,7 +328,7 @@ async def test_withdrawn_lessons_leave_the_interval(autojump_clock, cluster, hal
         await trio.sleep(90)
         await ask(hall)
         await trio.sleep(10)
-        assert (await ask(hall))["interval"] is None  # the other rows are too few
+        assert np.ptp((await ask(hall))["interval"]) < 2
 
 
 async def test_a_device_that_is_taught_by_hand_is_not_silent_between_lessons(

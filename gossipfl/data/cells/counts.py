@@ -113,7 +113,7 @@ def to_seconds(name: str, values: Seconds) -> tuple[Seconds, bool, float | None]
     # A clock counts from 0 until it is set.
     if unit_s in (0, 1) and not is_uptime and _lies_within(values[values > 1e8], *_CALENDAR_S):
         return values, False, None
-    if names_time(name):
+    if names_time(name) or per_s is not None:  # stored keys have these numbers
         return values, False, unit_s
     # No stored key has these numbers. As written, large ones would pass for dates in a ledger.
     return values * (unit_s or 1), False, float(unit_s > 0)
