@@ -1,5 +1,6 @@
 """Writes the start and the end of the alarms that a device reports into the viewer's log."""
 
+from functools import partial
 from itertools import chain
 
 from gossipfl.fleet.alarm_rules.board import Board
@@ -34,13 +35,13 @@ def log_alarms(
     for alarm in chain(ends, after.alarms):
         if not is_open(alarm.rule, alarm.since_s):
             continue
-        fields = {"peer": name, "rule": alarm.rule, "since_s": round(alarm.since_s)}
+        emit = partial(context.observer.emit, peer=name, rule=alarm.rule)
         if alarm.rule not in begun:
-            context.observer.emit("alarm.began", **fields)
+            emit("alarm.began", since_s=round(alarm.since_s))
         if isinstance(alarm, EndedAlarm):
             begun.discard(alarm.rule)
             known.add(name, alarm)
-            context.observer.emit("alarm.ended", **fields, until_s=alarm.until_s)
+            emit("alarm.ended", since_s=alarm.since_s, until_s=alarm.until_s)
     for alarm in after.ended:
         if alarm.rule not in unseen(after.ended):
             known.see(name, alarm.rule, alarm.until_s)
