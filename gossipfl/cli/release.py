@@ -183,14 +183,16 @@ def rollback(
 ) -> None:
     """Withdraw the newest release, also from devices that use it already.
 
+    If that one has failed or is withdrawn, the command withdraws the model that is still in use.
     It reaches the devices as with `gossipfl release publish`.
     """
     from gossipfl.operator.releases.publishing import AlreadyEnded, withdraw_release
 
     operator = _open(cluster, flags)
     subject = SETTINGS if settings else MODEL
+    held = [] if settings else delivering.find_held(operator, flags)
     try:
-        file = withdraw_release(operator, subject)
+        file = withdraw_release(operator, subject, held)
     except AlreadyEnded as ended:
         click.echo(ended)
         return
@@ -435,16 +437,15 @@ def _print(what: str, release: ReleaseStatus | None) -> None:
     console.print(f"{what} {describe_release(release)}" if release else f"no {what} is known here")
     if release is None or not release.stages:
         return
-    table = UncutTable("stage", "reports", "needed", "worse", "fails at", "median change", "")
+    table = UncutTable("stage", "reports", "needed", "worse", "fails at", "median result", "")
     for number, stage in enumerate(release.stages, 1):
-        change = stage.median_change
         table.add_row(
             str(number),
             str(stage.reports),
             str(stage.quorum),
             ", ".join(stage.worse),
             str(stage.alarm),
-            "" if change is None else f"{change:+.1%}",
+            stage.effect,
             "passed" if stage.passed else "",
         )
     console.print(table)

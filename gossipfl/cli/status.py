@@ -30,6 +30,7 @@ from gossipfl.data.cells.words import clean_text
 from gossipfl.errors import StateError
 from gossipfl.fleet.gain import describe_gain, write_error
 from gossipfl.fleet.groups import STALLED, GroupStatus, explain_idle, explain_status
+from gossipfl.fleet.releases import PHASES
 from gossipfl.fleet.status import JobStatus, MachinesStatus, NodeStatus, ReleaseStatus, TaskStatus
 from gossipfl.learning.quality import CONVERGED, IMPROVES, count_validation_rows, describe_classes
 from gossipfl.microcontrollers.gateway.status import GatewayStatus
@@ -45,16 +46,6 @@ FAULTS: Final = ("silent", "alarm")
 # Characters of a label in a terminal. A longer name would narrow the texts of all lines.
 LABEL_MAX: Final = 16
 # What happens to a release, as the page says it (words.js).
-PHASES: Final = {
-    "fetching": "is on its way",
-    "waiting": "waits for its turn",
-    "trying": "is being tested",
-    "judged": "has been tested",
-    "passed": "has passed its test",
-    "adopted": "is in use",
-    "unusable": "cannot be used",
-    "rolled-back": "was worse, and was taken back",
-}
 _GROUP_STATES: Final = {
     "none": "waiting for groups",
     "refused": "refusing its group",
@@ -395,12 +386,14 @@ def _releases(status: NodeStatus) -> Lines:
 
 def describe_release(release: ReleaseStatus) -> str:
     phase = release.phase
+    is_former = release.adopted not in (None, release.number, release.withdraws)
+    in_use = f"; {release.adopted} is in use" if is_former else ""
     if phase == "withdrawn":  # its number is that of the message that takes an earlier one back
-        return f"{release.withdraws} was taken back by the operator"
+        return f"{release.withdraws} {PHASES[phase]}{in_use}"
     passed = sum(stage.passed for stage in release.stages)
     return (
         f"{release.number} {PHASES.get(phase, phase)}; {passed} of {len(release.stages)} "
-        f"stages passed, this node is in stage {release.slice}"
+        f"stages passed, this node is in stage {release.slice}{in_use}"
     )
 
 

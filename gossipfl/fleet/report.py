@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 from gossipfl.common.machine_names import MACHINES_MAX
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.fleet import vitals
+from gossipfl.fleet.releases import HeldRelease
 from gossipfl.fleet.view import ENDED_MAX, GAPS_MAX, Alarm, AlarmRecord, EndedAlarm
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.protocol.wire.viewing import REPORT_MAX, TIME_MAX_S
@@ -26,6 +27,8 @@ TEXT_MAX: Final = 200
 PAGE_MAX: Final = 500
 # A command that is cut would be wrong, so a longer question is not sent.
 QUESTION_MAX: Final = 2000
+# All that a release with the most stages needs.
+VOTERS_MAX: Final = 192
 # First bytes of the id of a manifest.
 TASK_BYTES: Final = 4
 # Persian, Indic scripts and emoji need these joiners.
@@ -74,6 +77,7 @@ class DeviceReport:
     title: str = ""
     releases_alarms: bool = False
     withholds_alarms: bool = False
+    releases: tuple[HeldRelease, ...] = ()
 
     def urgent(self) -> object:
         """The part whose changes are sent at once."""
@@ -81,6 +85,7 @@ class DeviceReport:
             self.words,
             self.releases_alarms,
             self.withholds_alarms,
+            [(each.number, each.phase, each.adopted) for each in self.releases],
             [
                 (
                     *(each.vitals.troubles, each.fault, each.answer),
@@ -134,7 +139,8 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     words = report.words[:LISTED_MAX]
     # Apart from the rows, in which 0.12 would take a further field for a question.
     ended = {each.name: _pack_ended(each.ended, has_days) for each in machines if each.ended}
-    more = [report.title, report.releases_alarms, report.withholds_alarms, ended]
+    releases = [attrs.astuple(_checked_release(*attrs.astuple(each))) for each in report.releases]
+    more = [report.title, report.releases_alarms, report.withholds_alarms, ended, releases]
     while more and not more[-1]:
         more.pop()
     return bytes(msgpack.packb((rows, words, report.page, rules, report.addresses, *more)))
@@ -172,7 +178,22 @@ def decode_report(packed: bytes) -> DeviceReport:
             title=readable(more[0]).replace("/", "-") if more and "" in names else "",
             releases_alarms=more[1:2] == [True],
             withholds_alarms=more[2:3] == [True],
+            releases=tuple(_checked_release(*each) for each in more[4][:2]) if more[4:] else (),
         )
+
+
+def _checked_release(*fields: Any) -> HeldRelease:
+    number, phase, is_settings, withdraws, adopted, accepting, refusing, effect, *_ = fields
+    return HeldRelease(
+        number=int(number),
+        phase=readable(phase),
+        is_settings=bool(is_settings),
+        withdraws=int(withdraws),
+        adopted=int(adopted),
+        accepting=tuple(map(readable, accepting[:VOTERS_MAX])),
+        refusing=tuple(map(readable, refusing[:VOTERS_MAX])),
+        effect=readable(effect),
+    )
 
 
 def _machine(row: Any, ended: dict[str, Any]) -> MachineReport:

@@ -5,7 +5,7 @@ All times are Unix times.
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 import msgpack
 from attrs import define, evolve, field, fields_dict
@@ -13,6 +13,8 @@ from attrs import define, evolve, field, fields_dict
 from gossipfl.errors import ConfigError, RemoteProtocolError
 from gossipfl.fleet.feed import INTERVAL_S
 from gossipfl.fleet.quality import with_others_accuracy
+from gossipfl.fleet.release_log import Log, ReleaseLog
+from gossipfl.fleet.releases import HeldRelease, describe_held, to_take_back
 from gossipfl.fleet.report import (
     LISTED_MAX,
     DeviceReport,
@@ -57,18 +59,13 @@ from gossipfl.tasks.live.predictions import STEP_S, Prediction
 from gossipfl.tasks.live.targets import Targets
 
 DEVICES_MAX: Final = 10_000
+# Seconds that a viewer can take to reach a device that has joined.
+JOINING_S: Final = 30.0
 # Values of a device that views contain unchanged.
 _SHOWN_AS_SENT: Final = fields_dict(Vitals).keys() & fields_dict(DeviceView).keys() - {
     "release",
     "neighbours",
 }
-
-
-class Log(Protocol):
-    """Takes events: the `Observer` of the viewer."""
-
-    def emit(self, event_name: str, /, **fields: str | int | None) -> None:
-        """Report an event."""
 
 
 @define
@@ -97,6 +94,15 @@ class Device:
     has_answered: bool = False
     is_named: bool = False
     named_every_s: float = 0.0
+    joined_s: float = 0.0
+
+    @property
+    def releases(self) -> tuple[HeldRelease, ...]:
+        """Vitals have less of them, but come first, and also from 0.12."""
+        number = self.vitals.release
+        if self.report.releases or not number:
+            return self.report.releases
+        return (HeldRelease(number, self.vitals.release_phase or ""),)
 
 
 class Roster:
@@ -135,6 +141,7 @@ class Roster:
         self._named: dict[bytes, tuple[Id, float]] = {}
         self.revision = 0
         self.timeline = Timeline()
+        self._release_log = ReleaseLog(self.timeline, log)
         self.on_report: Callable[[str, MachineReport, MachineReport], None] = lambda *_: None
 
     def __len__(self) -> int:
@@ -149,6 +156,21 @@ class Roster:
         """The number of the newest model release that the device has, or 0."""
         device = self._devices.get(member)
         return (device and device.vitals.release) or 0
+
+    def held_model(self, member: Id) -> HeldRelease | None:
+        """The newest model release of the device."""
+        device = self._devices.get(member)
+        if device is None or not device.vitals.release:
+            return None
+        # A report can be that of the viewer's last run.
+        models = [each for each in device.report.releases if not each.is_settings]
+        models.append(HeldRelease(device.vitals.release, device.vitals.release_phase or ""))
+        return max(models, key=lambda each: (each.number, each.phase == "rolled-back"))
+
+    def _revocable(self) -> int:
+        answering = (member for member, each in self._devices.items() if not each.is_silent)
+        held = [*filter(None, map(self.held_model, answering))]
+        return to_take_back(max(held, key=lambda each: each.number), held) if held else 0
 
     def unlabelled(self) -> list[Id]:
         """The devices whose rows have no labels."""
@@ -241,12 +263,15 @@ class Roster:
             self._read_report(device, device.report)
         self.revision += 1
 
-    def note_report(self, member: Id, report: DeviceReport) -> None:
-        """What the member says about its machines."""
+    def note_report(self, member: Id, report: DeviceReport, now_s: float) -> None:
+        """What the member says about its machines and releases."""
         if (device := self._devices.get(member)) is None:
             return
         before = {each.name: each for each in device.report.machines}
+        releases = device.report.releases
         self._read_report(device, report)
+        present = (x for e in self._devices.values() if not e.is_silent for x in e.report.releases)
+        self._release_log.note(releases, report.releases, present, now_s)
         for name, sender, _, machine in self._machines():
             if sender == member and not report.withholds_alarms:
                 self.on_report(name, before.get(machine.name, MachineReport()), machine)
@@ -275,13 +300,14 @@ class Roster:
             self._devices[member] = device
             self.revision += 1
 
-    def note_revoked(self, serials: frozenset[int]) -> None:
+    def note_revoked(self, serials: frozenset[int], now_s: float) -> None:
         """Remove the devices with these serial numbers."""
         left = {id: each for id, each in self._devices.items() if each.serial not in serials}
         if len(left) < len(self._devices):
             for device in self._devices.values():
                 if device.serial in serials - self._excluded:
                     self.timeline.curves.pop(device.name, None)
+                    self.timeline.mark(now_s, "revoked", device.name)
                     self._log.emit("link.revoked", peer=device.name)
             self._excluded = serials
             self._devices = left
@@ -307,6 +333,7 @@ class Roster:
         if device.heard_s is None:
             self._log.emit("member.joined", peer=device.name, by=None)
             self.timeline.mark(signed_s, "joined", device.name)
+            device.joined_s = signed_s
         if device.heard_s is None or device.heard_s < signed_s:
             device.heard_s = signed_s
             self.revision += 1
@@ -342,6 +369,7 @@ class Roster:
         if device.heard_s is None:
             self._log.emit("member.joined", peer=device.name, by=None)
             self.timeline.mark(now_s, "joined", device.name)
+            device.joined_s = now_s
         elif device.is_silent:
             self.timeline.mark(now_s, "back", device.name)
             self._log.emit("member.revived", peer=device.name, by=None, since_s=int(now_s))
@@ -439,6 +467,8 @@ class Roster:
             words=tuple(words)[:LISTED_MAX],
             unshown=self._unshown or (SOME_UNSHOWN if self._targets and lacking else ""),
             withholding=() if self._hides_alarms else tuple(withholding),
+            releases=tuple(self.timeline.releases),
+            revocable=self._revocable(),
         )
 
     def _judge(self, device: Device, now_s: float) -> State:
@@ -447,7 +477,8 @@ class Roster:
         if device.is_silent:
             return SILENT
         if not device.has_answered:
-            return UNREACHED if device.is_named else AWAITED
+            is_new = now_s - device.joined_s < JOINING_S
+            return UNREACHED if device.is_named and not is_new else AWAITED
         has_others = any(
             each.name != device.name and each.heard_s is not None and "viewer" not in each.roles
             for each in self._devices.values()
@@ -562,6 +593,7 @@ def show_device(device: Device, state: State, neighbours: Iterable[str]) -> Devi
         certificate_until_s=device.until_s,
         mode=None if vitals.exchanging is None else vitals.exchanging.name.lower(),
         release=_release(vitals),
+        release_state=describe_held(device.releases),
         trend=tuple(device.trend.points),
         neighbours=tuple(sorted(neighbours)),
         predictions=device.predictions,

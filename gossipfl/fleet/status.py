@@ -192,6 +192,7 @@ class StageStatus:
     worse: list[str]
     median_change: float | None
     passed: bool
+    effect: str = ""
 
 
 @frozen(kw_only=True)

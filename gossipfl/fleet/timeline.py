@@ -8,13 +8,15 @@ from collections import deque
 from typing import Final, Literal, NamedTuple
 
 import msgpack
-from attrs import define, field
+from attrs import astuple, define, field
 
+from gossipfl.fleet.view import ReleaseStep
 from gossipfl.fleet.vitals import Vitals
 from gossipfl.learning.quality import ROWS_MIN
 
 POINTS_MAX: Final = 60
 MARKS_MAX: Final = 200
+STEPS_MAX: Final = 60
 KEPT_S: Final = 30 * 86_400.0
 # The search at a viewer's start ends when no further device has answered for this long.
 SEARCH_S: Final = 3.0
@@ -23,7 +25,7 @@ JUMP_S: Final = 1.0
 
 # The share of wrong answers, the root mean squared error, or the loss of an app.
 Measure = Literal["share", "error", "loss"]
-Happening = Literal["joined", "silent", "back", "revoked", "definition"]
+Happening = Literal["joined", "silent", "back", "revoked", "definition", "release"]
 
 
 class Point(NamedTuple):
@@ -36,7 +38,7 @@ class Point(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """subject: the name of a device, or the number of a definition."""
+    """subject: the name of a device, the number of a definition, or the step of a release."""
 
     time_s: float
     kind: Happening
@@ -87,6 +89,7 @@ class Timeline:
     has_ended: bool = False
     curves: dict[str, Curve] = field(factory=dict)
     marks: deque[Mark] = field(factory=lambda: deque(maxlen=MARKS_MAX))
+    releases: deque[ReleaseStep] = field(factory=lambda: deque(maxlen=STEPS_MAX))
 
     def note(self, name: str, vitals: Vitals, now_s: float) -> None:
         """Add the errors that a device reports."""
@@ -142,17 +145,18 @@ class Timeline:
     def encode(self) -> bytes:
         """What to keep until the next start."""
         curves = [(name, c.measure, c.unit, c.points) for name, c in self.curves.items()]
-        packed: bytes = msgpack.packb((curves, list(self.marks)))
+        packed: bytes = msgpack.packb((curves, list(self.marks), [*map(astuple, self.releases)]))
         return packed
 
     def restore(self, stored: bytes) -> None:
         """Continue after a gap with what `encode` returned. Damaged content is ignored."""
         try:
-            curves, marks = msgpack.unpackb(stored)
+            curves, marks, *more = msgpack.unpackb(stored)
             for name, measure, unit, points in curves:
                 curve = Curve(measure, unit, [Point(*each) for each in points])
                 curve.interrupt()
                 self.curves[name] = curve
             self.marks.extend(Mark(*each) for each in marks)
+            self.releases.extend(ReleaseStep(*each) for each in (more[0] if more else ()))
         except ValueError, TypeError, msgpack.UnpackException:
             return

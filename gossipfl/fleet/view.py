@@ -211,6 +211,7 @@ class DeviceView:
     weakest_share: share of its rows that the model recognises, for the class with the lowest one.
     gain: what the cluster gains the device.  has_grown_error: it is clearly larger than before.
     others_accuracy: that of the other devices. Only if this one has too few rows to say.
+    release: number and phase of the newest model release.  release_state: see `describe_held`.
     trend: accuracies, or else losses or errors, at equal distances, the newest last.
     neighbours: names of the devices to which it has links.
     predictions: for each target of the model. Empty if the device keeps them to itself.
@@ -243,6 +244,7 @@ class DeviceView:
     version: str | None = None
     mode: str | None = None
     release: str | None = None
+    release_state: str = ""
     rounds: int | None = None
     exchanges: int | None = None
     accuracy: float | None = None
@@ -303,6 +305,24 @@ class DeviceView:
         return any(each.column for each in self.predictions)
 
 
+@frozen
+class ReleaseStep:
+    """time_s: Unix time at which the viewer learnt of it.  release: such as "release 4".
+
+    result: such as "was adopted".  votes: see `describe_votes`.  voters: their number.
+    """
+
+    time_s: float
+    release: str
+    result: str
+    votes: str = ""
+    voters: int = 0
+
+    @property
+    def text(self) -> str:
+        return f"{self.release.capitalize()} {self.result}{self.votes and f' ({self.votes})'}"
+
+
 @frozen(kw_only=True)
 class FleetView:
     """All devices of a cluster at one moment, the worst first.
@@ -315,6 +335,7 @@ class FleetView:
     privacy: a sentence on what the device has spent of its privacy budget. Only on its own page.
     withholding: the devices that send no alarms, because the operator or their owner hides
         predictions. Those of a protected cluster have `hides_alarms` instead.
+    releases: what has become of each, the oldest first.  revocable: see `to_take_back`.
     """
 
     cluster: str
@@ -326,6 +347,8 @@ class FleetView:
     words: tuple[str, ...] = ()
     privacy: str = ""
     withholding: tuple[str, ...] = ()
+    releases: tuple[ReleaseStep, ...] = ()
+    revocable: int = 0
 
 
 def unseen(alarms: Iterable[EndedAlarm]) -> dict[str, list[EndedAlarm]]:

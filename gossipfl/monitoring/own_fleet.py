@@ -11,6 +11,8 @@ from gossipfl.errors import StateError
 from gossipfl.fleet.fleet import Labelling
 from gossipfl.fleet.notes.notes import Note, Summary
 from gossipfl.fleet.notes.sentences import ROUND
+from gossipfl.fleet.releases import HeldRelease
+from gossipfl.fleet.report import DeviceReport
 from gossipfl.fleet.roster import Device, show_device
 from gossipfl.fleet.states import REVOKED, State, detailed, judge, judge_certificate
 from gossipfl.fleet.trend import Trend
@@ -48,6 +50,8 @@ FIRST_S: Final = 5.0
 
 class _Vital(Protocol):
     async def read(self, machine: Machine) -> Vitals: ...
+
+    def releases(self) -> tuple[HeldRelease, ...]: ...
 
 
 class _Taught(Labelling, Protocol):
@@ -113,6 +117,7 @@ class OwnFleet:
         self._peers = agent.peers
         self._jobs = agent.jobs
         self._read = agent.vitals_report.read
+        self._releases = agent.vitals_report.releases
         self._history = LogHistory(log)
         self._seen = dict.fromkeys(self._machines, _Seen())
         self._notes: list[Note] = []
@@ -213,6 +218,7 @@ class OwnFleet:
             vitals=seen.vitals,
             trend=self._history.trend,
             predictions=seen.predictions,
+            report=DeviceReport(releases=self._releases()),
         )
         has_others = any(self._peers.counts().values())
         state = judge(seen.vitals, is_seed=certificate.is_seed, has_others=has_others)

@@ -62,6 +62,7 @@ class Viewed:
         rules = alarms.rules if alarms is not None and (is_shown or is_released) else ()
         return DeviceReport(
             machines=tuple(map(self._without_left_out, machines)),
+            releases=self._vitals.releases(),
             releases_alarms=is_released,
             withholds_alarms=reader.is_viewer and not (is_shown or is_released),
             title=only.title if len(self._machines) == 1 and only.title != only.name else "",

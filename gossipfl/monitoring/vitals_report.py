@@ -11,6 +11,7 @@ import trio
 from attrs import Factory, define, evolve, frozen
 
 from gossipfl import __version__
+from gossipfl.fleet.releases import HeldRelease
 from gossipfl.fleet.vitals import (
     NEIGHBOUR_BYTES,
     Activity,
@@ -141,6 +142,9 @@ class VitalsReport:
             waits_for=tuple(group.waits_for.items()) if group and group.state == "waiting" else (),
             neighbours=tuple(sorted(each.id[:NEIGHBOUR_BYTES] for each in living)),
         )
+
+    def releases(self) -> tuple[HeldRelease, ...]:
+        return self._releases.held()
 
     def _newest_reading_s(self, context: JobContext) -> float | None:
         """The time of the newest row. Without dates, the time at which it was written or read."""

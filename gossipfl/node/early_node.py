@@ -45,6 +45,9 @@ class _NoLabels:
 
 
 class _Vitals:
+    def releases(self) -> tuple[()]:
+        return ()
+
     async def read(self, machine: Machine) -> Vitals:
         recorder = machine.context.job.recorder
         return Vitals(

@@ -19,6 +19,7 @@ from gossipfl.cluster.releases.settings import decode_settings
 from gossipfl.common.json_records import from_json
 from gossipfl.data.schema import Schema
 from gossipfl.errors import ConfigError, StateError
+from gossipfl.fleet.releases import describe_effect
 from gossipfl.fleet.status import ReleaseStatus
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.operator.directory import Operator
@@ -215,6 +216,7 @@ def test_the_status_shows_phase_stages_and_judges(capsys) -> None:
         "reports": 3,
         "worse": ["pi-1"],
         "median_change": -0.012,
+        "effect": describe_effect(-0.012, is_share=False),
         "passed": True,
     }
     release = {"number": 3, "phase": "judged", "slice": 1, "stages": [stage]}
@@ -224,7 +226,7 @@ def test_the_status_shows_phase_stages_and_judges(capsys) -> None:
     shown = capsys.readouterr().out
     assert "release 3 has been tested; 1 of 1 stages passed, this node is in stage 1" in shown
     assert "pi-1" in shown
-    assert "-1.2%" in shown
+    assert "the error rose by 1.2 %" in shown
     cli._print("release", None)
     assert "no release" in capsys.readouterr().out
     release |= {"number": 4, "phase": "withdrawn", "withdraws": 3, "stages": []}

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.fleet.feed import URGENT_REPORTS_MAX, ReportFeed
+from gossipfl.fleet.releases import HeldRelease
 from gossipfl.fleet.report import DeviceReport, MachineReport, decode_report, encode_report
 from gossipfl.fleet.roster import Device, Roster
 from gossipfl.fleet.view import Alarm, Condition
@@ -71,7 +72,7 @@ def test_each_machine_has_its_own_state_also_after_a_restart():
     before, after = Roster("cold", Observer()), Roster("cold", Observer())
     for name in ("pi1", "room2"):
         before.note_admitted(name.encode(), Device(name, heard_s=1.0))
-    before.note_report(b"pi1", REPORT)
+    before.note_report(b"pi1", REPORT, 0.0)
     after.restore(before.encode())
     after.note_heard(b"pi1", 2.0)
     views = {each.name: each for each in after.view(2.0).devices}
@@ -85,7 +86,7 @@ def test_each_machine_has_its_own_state_also_after_a_restart():
 def test_a_single_machine_keeps_its_name_also_after_a_restart():
     before, after = Roster("cold", Observer()), Roster("cold", Observer())
     before.note_admitted(b"pi1", Device("pi1", heard_s=1.0))
-    before.note_report(b"pi1", decode_report(encode_report(DeviceReport(title="freezer"))))
+    before.note_report(b"pi1", decode_report(encode_report(DeviceReport(title="freezer"))), 0.0)
     after.restore(before.encode())
     assert [(each.name, each.device) for each in after.view(2.0).devices] == [("freezer", "pi1")]
     assert after.locate("freezer") == after.locate("pi1") == (b"pi1", "pi1", "")
@@ -117,3 +118,18 @@ def test_a_report_has_256_machines_and_one_with_an_alarm_is_never_left_out():
     shortened = read(((b"abcd", Vitals(shares=b"1")),) * 64)
     assert shortened[0] == "last"
     assert len(shortened) < 256
+
+
+def test_a_new_definition_ends_the_release_once_no_device_has_it():
+    roster = Roster("home", Observer())
+    held = DeviceReport(releases=(HeldRelease(5, "rolled-back", adopted=4, refusing=("pi1",)),))
+    for name in ("pi1", "pi2"):
+        roster.note_admitted(name.encode(), Device(name))
+        roster.note_report(name.encode(), decode_report(encode_report(held)), 1.0)
+    roster.note_report(b"pi1", DeviceReport(), 2.0)
+    roster.note_report(b"pi2", DeviceReport(), 3.0)
+    assert [(each.time_s, each.text) for each in roster.view(4.0).releases] == [
+        (1.0, "Release 4 was adopted"),
+        (1.0, "Release 5 was worse, and was taken back (found worse by pi1)"),
+        (3.0, "Release 4 has ended, because the model got new columns or settings"),
+    ]

@@ -122,7 +122,7 @@ def test_a_device_is_alone_once_others_have_been_seen_also_if_they_are_silent(
 
 
 def test_revoked_devices_disappear(roster: Roster) -> None:
-    roster.note_revoked(frozenset({2}))
+    roster.note_revoked(frozenset({2}), 0.0)
     assert [each.name for each in roster.view(NOW_S).devices] == ["attic"]
 
 
@@ -207,14 +207,14 @@ def test_a_row_of_2014_keeps_its_date(roster: Roster) -> None:
 
 def test_a_device_that_is_admitted_again_outlasts_its_revocation(roster: Roster) -> None:
     roster.note_admitted(SHED, Device("shed", 7))
-    roster.note_revoked(frozenset({2}))
+    roster.note_revoked(frozenset({2}), 0.0)
     assert show(roster, "shed").serial == 7
 
 
 def test_an_excluded_device_is_reported_once(roster: Roster, log: Log) -> None:
-    roster.note_revoked(frozenset({2}))
+    roster.note_revoked(frozenset({2}), 0.0)
     roster.note_admitted(SHED, Device("shed", 2))  # a member that does not know it yet
-    roster.note_revoked(frozenset({2}))
+    roster.note_revoked(frozenset({2}), 0.0)
     assert len(roster) == 1
     assert [name for name, *_ in log.events].count("link.revoked") == 1
 

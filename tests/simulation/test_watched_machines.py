@@ -187,7 +187,7 @@ async def test_a_viewer_repeats_no_message_that_the_device_sends_to_the_same_add
         machines = MachineReport(name="a", vitals=vitals), MachineReport(name="b")
         viewer.roster.note_admitted(b"pi3", Device("pi3", 9, heard_s=START_S + 60))
         viewer.roster.note_report(
-            b"pi3", DeviceReport(machines=machines, addresses=(address_key(URL),))
+            b"pi3", DeviceReport(machines=machines, addresses=(address_key(URL),)), START_S
         )
         await until(lambda: bool(sent), within_s=20)
     assert sent == [(address_key(f"{URL}2"), "a")]
@@ -208,7 +208,7 @@ async def test_a_viewer_sends_reminders_until_they_are_acknowledged(
         machines = MachineReport(name="a", vitals=vitals), MachineReport(name="b")
         viewer.roster.note_admitted(b"pi3", Device("pi3", 9, heard_s=START_S + 60))
         viewer.roster.note_report(
-            b"pi3", DeviceReport(machines=machines, addresses=(address_key(URL),))
+            b"pi3", DeviceReport(machines=machines, addresses=(address_key(URL),)), START_S
         )
         await until(lambda: reminders() == 2, within_s=200)
         order = viewer.answers()["order"]

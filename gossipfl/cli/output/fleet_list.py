@@ -23,6 +23,7 @@ from gossipfl.fleet.view import (
     FleetView,
     by_device,
 )
+from gossipfl.fleet.words import day_and_hour
 from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.monitoring.page.sentence import Headline, make_headline
 
@@ -32,9 +33,11 @@ WIDTH: Final = 160
 _REPORTED_S: Final = 150
 # Errors that show the trend.
 ERRORS_SHOWN: Final = 6
+# The journal has the earlier steps of releases.
+STEPS_SHOWN: Final = 3
 _HEADINGS: Final = (
     *("device", "state", "last seen", "quality", "data drift"),
-    *("rounds", "model release", "version", "certificate"),
+    *("rounds", "releases", "version", "certificate"),
 )
 
 
@@ -57,7 +60,10 @@ def print_fleet(view: FleetView) -> None:
         console.print(_list_devices(devices, view.now_s), "")
     remarks = _list_remarks(view, headline)
     below = describe_folded(len(folded)) if folded else _describe_links(devices)
-    for text in filter(None, (below, *remarks, weak, view.unshown, view.notice)):
+    releases = [
+        f"{day_and_hour(x.time_s, view.now_s)}: {x.text}." for x in view.releases[-STEPS_SHOWN:]
+    ]
+    for text in filter(None, (below, *remarks, *releases, weak, view.unshown, view.notice)):
         console.print(text, markup=False)
 
 
@@ -141,7 +147,7 @@ def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
         _quality(device),
         "" if device.drift is None else f"{100 * device.drift:.0f} %",
         "" if device.rounds is None else f"{device.rounds:,}",
-        _release(device.release),
+        device.release_state,
         device.version or "",
         "" if until_s is None else _time_left(until_s - now_s),
     )
@@ -165,14 +171,6 @@ def _time_left(seconds: float) -> str:
     if days < 0:
         return "expired"
     return f"{days / 365:.0f} years" if days > 730 else count_of(days, "day")
-
-
-def _release(text: str | None) -> str:
-    """The number of the release and its phase, in the words of the page."""
-    number, _, phase = (text or "").partition(", ")
-    if phase == "withdrawn":  # the number is that of the message that takes back an earlier release
-        return "taken back"
-    return f"{number}, taken back" if phase == "rolled-back" else text or ""
 
 
 def _quality(device: DeviceView) -> str:

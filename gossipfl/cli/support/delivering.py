@@ -26,6 +26,7 @@ from gossipfl.runtime.state.home import is_locked
 from gossipfl.runtime.status_socket import ask, read_answer
 
 if TYPE_CHECKING:
+    from gossipfl.fleet.releases import HeldRelease
     from gossipfl.operator.viewer.receipts import Receipt, Receipts
 
 DELIVERY_S: Final = 20.0
@@ -69,6 +70,12 @@ def catch_up(operator: Operator, flags: dict[str, Any]) -> set[int]:
     told = {each.serial for each in receipts if each.has_told_releases}
     operator.knows_releases = operator.is_majority(told)
     return {each.serial for each in receipts}
+
+
+def find_held(operator: Operator, flags: dict[str, Any]) -> "list[HeldRelease]":
+    """The model releases of the members that answer. See `catch_up`."""
+    receipts = _collect(operator, flags, EVERYTHING, _names(operator).keys())
+    return [each.held for each in receipts if each.held]
 
 
 def deliver(

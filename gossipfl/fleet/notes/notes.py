@@ -29,8 +29,8 @@ _OF_DEVICE: Final = frozenset(
 )
 # Notes about many events, whose number says nothing.
 TRENDS: Final = (ROUND, "central.round")
-# Notes whose text says since when.
-_TIMED: Final = (*TRENDS, ANOMALY, "alarm.began", "alarm.ended")
+# Notes whose text says since when, or whose later events only complete it.
+_TIMED: Final = (*TRENDS, ANOMALY, "alarm.began", "alarm.ended", "fleet.release")
 # Each of these gets a note of its own, if the event says when it began.
 _SINGLE: Final = ("alarm.began", "alarm.ended", "member.died", "member.revived")
 # Problems whose end has a note of its own.

@@ -349,6 +349,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
         solved_by=("fleet.recovered", "link.revoked"),
     ),
     "fleet.recovered": Sentence("{peer} has no problem any more.", about=_PEER),
+    "fleet.release": Sentence("{text}.", about=("release", "result")),
     "viewer.linked": Sentence("{peer} watched this node.", about=_PEER),
     "certificate.renewed": Sentence("This device has a new certificate."),
     "certificate.ending": _problem("{problem}", "{advice}", solved_by=("certificate.renewed",)),
@@ -387,7 +388,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "release.rolled_back": _problem(
         "Release {release} was taken back, because it made too many devices worse.", about=_RELEASE
     ),
-    "release.withdrawn": Sentence("The operator took back the newest release.", about=_RELEASE),
+    "release.withdrawn": Sentence("The operator took back a release.", about=_RELEASE),
     "release.unusable": _problem("Release {release} does not fit this node.", about=_RELEASE),
     "release.refused": _problem("A release was refused: {reason}."),
     "settings.trying": Sentence("The node tested training settings {release}.", about=_RELEASE),

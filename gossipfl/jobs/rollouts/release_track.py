@@ -8,14 +8,16 @@ import trio
 from gossipfl.cluster.releases.bounds import Bounds
 from gossipfl.cluster.releases.comparison import Comparison
 from gossipfl.cluster.releases.distribution import Distribution, Effect
+from gossipfl.cluster.releases.reports import THOUSAND, Report
 from gossipfl.cluster.releases.rollout import Rollout, Step
 from gossipfl.errors import Untrusted
+from gossipfl.fleet.releases import HeldRelease, describe_effect
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.gossip.mixing.model import NodeModel
 from gossipfl.jobs.context import JobContext
 from gossipfl.protocol.membership.effects import Send
 from gossipfl.protocol.membership.records import id_of
-from gossipfl.protocol.wire.releases import ReleaseMessage
+from gossipfl.protocol.wire.releases import SETTINGS, ReleaseMessage
 from gossipfl.runtime.credentials import DeviceCredentials
 from gossipfl.runtime.state.saved import Kept, Saved
 
@@ -42,6 +44,8 @@ class Track[T]:
         self._progress = context.progress
         self._observer = context.observer
         self._shows_count = context.agreement.protection.is_plain("row count")
+        manifest = context.job.manifest
+        self._has_classes = manifest is not None and bool(manifest.schema.classes)
         self._sign = credentials.sign_report
         self._rollout = Rollout(id_of(context.own_key), bounds)
         self._restore(credentials, context.saved)
@@ -157,6 +161,31 @@ class Track[T]:
         if finding is not None:
             self._perform(self._distribution.report(self._sign(finding)))
 
+    def held(self) -> HeldRelease | None:
+        """What viewers get of the newest release; None without one."""
+        rollout = self._rollout
+        if rollout.release is None:
+            return None
+        reports = sorted(rollout.reports, key=lambda each: each.name)
+        return HeldRelease(
+            number=rollout.number,
+            phase=rollout.phase,
+            is_settings=rollout.subject == SETTINGS,
+            withdraws=rollout.release.withdraws,
+            adopted=rollout.adopted,
+            accepting=tuple(each.name for each in reports if not each.finding.worse),
+            refusing=tuple(each.name for each in reports if each.finding.worse),
+            effect=self._describe_effect(reports),
+        )
+
+    def _median_change(self, reports: Iterable[Report]) -> float | None:
+        changes = sorted(report.finding.change for report in reports) if self._shows_count else []
+        return changes[len(changes) // 2] / THOUSAND if changes else None
+
+    def _describe_effect(self, reports: Iterable[Report]) -> str:
+        is_share = self._has_classes or self._progress.accuracy is not None
+        return describe_effect(self._median_change(reports), is_share=is_share)
+
     def status(self) -> "ReleaseStatus | None":
         """State of the newest release; None without one."""
         rollout = self._rollout
@@ -185,13 +214,13 @@ class Track[T]:
         assert rollout.release is not None
         stage = rollout.release.stages[number]
         reports = rollout.reports.of_stage(number)
-        changes = sorted(report.finding.change for report in reports) if self._shows_count else []
         return StageStatus(
             quorum=stage.quorum,
             alarm=stage.alarm,
             reports=len(reports),
             worse=sorted(each.name for each in reports if each.finding.worse),
-            median_change=changes[len(changes) // 2] / 1000 if changes else None,
+            median_change=self._median_change(reports),
+            effect=self._describe_effect(reports),
             passed=len(reports) >= stage.quorum and not rollout.reports.failed,
         )
 

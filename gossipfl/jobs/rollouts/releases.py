@@ -27,6 +27,7 @@ from gossipfl.runtime.parts import PartUnavailable, ServicePart
 from gossipfl.runtime.service import run_together
 
 if TYPE_CHECKING:
+    from gossipfl.fleet.releases import HeldRelease
     from gossipfl.fleet.status import ReleaseStatus
     from gossipfl.jobs.rollouts.course_track import CourseTrack
     from gossipfl.jobs.rollouts.group_track import GroupTrack
@@ -137,6 +138,11 @@ class Releases:
     def status(self, subject: int) -> "ReleaseStatus | None":
         track: Track[Any] | None = self._parts[subject].built
         return None if track is None else track.status()
+
+    def held(self) -> tuple["HeldRelease", ...]:
+        """The newest release of a model and of settings, if there were any."""
+        tracks = (self._parts[subject].built for subject in (MODEL, SETTINGS))
+        return tuple(filter(None, (track.held() for track in tracks if track is not None)))
 
     @property
     def in_use(self) -> Vector | None:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Final
 
 import trio
 from attrs import evolve
@@ -30,6 +31,8 @@ from gossipfl.monitoring.vitals_report import ACTIVITIES
 from gossipfl.tasks.registry import task_of
 from gossipfl.transports.address import is_loopback, parse_address
 
+STARTING: Final = "The nodes are starting."
+
 
 class SwarmPage:
     """A `Fleet`. Any thread can call `show`, `conclude` and `end`.
@@ -40,7 +43,7 @@ class SwarmPage:
     def __init__(self, tested_on: str = "") -> None:
         self.address = ""
         self._timeline = Timeline(has_target=True, tested_on=tested_on)
-        self._view = FleetView(cluster="swarm", now_s=time.time(), devices=())
+        self._view = FleetView(cluster="swarm", now_s=time.time(), devices=(), notice=STARTING)
         self._logs: dict[str, Path] = {}
         self._changed = trio.lowlevel.ParkingLot()
         self._loop = Future[trio.lowlevel.TrioToken]()

@@ -62,6 +62,8 @@ class Feed:
             "notice": view.notice,
             "privacy": view.privacy,
             "words": view.words,
+            "releases": [{"time_s": each.time_s, "text": each.text} for each in view.releases],
+            "revocable": view.revocable,
             "order": list(self._sent),
             "folded": fold_devices(view.devices).folded,
             "devices": [_describe(each) for each in changed],

@@ -78,8 +78,8 @@ class Headline:
 def make_headline(view: FleetView) -> Headline:
     """Days and hours are those of this computer's time zone."""
     if not view.devices:
-        advice = "If multicast reaches no device, name one with `--peer HOST:PORT`."
-        return Headline((Concern("No device has been seen yet.", advice),))
+        advice = "If none is found, name one: `gossipfl watch --peer HOST:PORT`."
+        return Headline((Concern("No device has been seen yet.", "" if view.notice else advice),))
     concerns = tuple(_find_concerns(view))
     devices = by_device(view.devices)
     machines = describe_machines(view)

@@ -1,6 +1,7 @@
 """Releases of models and settings to a running cluster, and their withdrawal."""
 
 import os
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -29,6 +30,7 @@ from gossipfl.common.files import read_bytes, write_output, write_private
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import check_keys, read_toml
 from gossipfl.errors import ConfigError, StateError, Untrusted
+from gossipfl.fleet.releases import HeldRelease, to_take_back
 from gossipfl.operator.definitions.chips import protected_learners
 from gossipfl.operator.definitions.released_settings import as_flags
 from gossipfl.operator.directory import RELEASES, Operator
@@ -217,21 +219,28 @@ class AlreadyEnded(ConfigError):
     """The settings to withdraw are not in force, and protected devices take no withdrawal."""
 
 
-def withdraw_release(operator: Operator, subject: int = MODEL) -> bytes:
-    """The file that ends the newest release of a subject. Raises ConfigError if there is none."""
+def withdraw_release(
+    operator: Operator, subject: int = MODEL, held: Collection[HeldRelease] = ()
+) -> bytes:
+    """The file that ends a release, see `to_take_back`. Raises ConfigError if there is none.
+
+    held: what the devices have.
+    """
     manifest_id = operator.manifest.id
 
     def withdrawal(number: int, newest: Release | None) -> tuple[Release, bytes]:
         if newest is None:
             raise ConfigError("there is no release yet: see `gossipfl release publish --help`")
-        if newest.withdraws:
+        phase = "withdrawn" if newest.withdraws else ""
+        ended = to_take_back(HeldRelease(newest.number, phase, withdraws=newest.withdraws), held)
+        if newest.withdraws and not ended:
             raise ConfigError(f"release {newest.withdraws} is already withdrawn")
         former = newest.former if newest.manifest_id == manifest_id else _undone(operator, newest)
         made = Release(
             number=number,
             manifest_id=manifest_id,
             salt=os.urandom(SALT_BYTES),
-            withdraws=newest.number,
+            withdraws=ended or newest.number,
             subject=subject,
             settings=former,
             former=former,

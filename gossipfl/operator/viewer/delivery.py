@@ -52,7 +52,7 @@ class Delivery:
         self._context = context
         self._credentials = context.credentials
         self.has_key = False
-        self._adopted: dict[Id, int] = {}  # the release of settings on each member
+        self._adopted: dict[int, dict[Id, int]] = {}  # by subject and member
         # By subject: the number of a member's release, and whether it has the whole model.
         self._held = WeakKeyDictionary[Neighbour, dict[int, tuple[int, bool]]]()
         self._published: dict[int, _Published] = {}  # by subject
@@ -83,16 +83,20 @@ class Delivery:
             held[subject] = max(held[subject], (message.number, message.whole))
             if message.number > self._number(subject):
                 await neighbour.send(KnownRelease(self._number(subject), False, 0, (), subject))
-            if subject == SETTINGS:
-                self._adopted[neighbour.id] = message.adopted
+            self._adopted.setdefault(subject, {})[neighbour.id] = message.adopted
         elif message.signed:
             await self.publish(encode_file(message.signed, b""), [])
         definitions = self._context.definitions
         if definitions is not None and message.number == self._number(subject) != 0:
-            is_adopted = subject == SETTINGS and message.number in self._adopted.values()
+            adopted = self._adopted.get(subject, {}).values()
+            is_adopted = subject == SETTINGS and message.number in adopted
             definitions.note_release(
                 subject, self._published[subject].signed, is_adopted=is_adopted
             )
+
+    def adopted(self, neighbour: Neighbour) -> int:
+        """The model release that the member uses, or 0."""
+        return self._adopted.get(MODEL, {}).get(neighbour.id, 0)
 
     def confirmed(self, neighbour: Neighbour) -> list[int]:
         """The subjects whose newest release the member has in full."""

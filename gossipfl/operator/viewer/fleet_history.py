@@ -15,7 +15,7 @@ EVENTS_MAX: Final = 20_000
 FLEET_EVENTS: Final = frozenset({
     "member.joined", "member.died", "member.revived", "fleet.problem", "fleet.recovered",
     "link.revoked", "alarm.began", "alarm.quiet", "alarm.ended", "alarm.acknowledged",
-    "silence.began", "silence.ended",
+    "silence.began", "silence.ended", "fleet.release",
 })  # fmt: skip
 
 
@@ -34,6 +34,6 @@ class History:
             self._events.append(event)
 
     def notes(self, *names: str) -> list[Note]:
-        """The notes about these devices and machines, or about all. The newest is last."""
-        chosen = (event for event in self._events if not names or event.get("peer") in names)
+        """Those about these devices, machines and their cluster, or all. The newest is last."""
+        chosen = (each for each in self._events if not names or each.get("peer") in (None, *names))
         return write_notes(chosen, day_of)

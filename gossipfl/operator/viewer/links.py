@@ -154,7 +154,10 @@ class Links:
 
     def receipts(self) -> Receipts:
         """What the linked members have confirmed."""
-        members = [read_receipt(self._certificates, self._delivery, each) for each in self.mesh]
+        members = [
+            read_receipt(self._certificates, self._delivery, each, self._roster.held_model(each.id))
+            for each in self.mesh
+        ]
         is_due = self.book.due(trio.current_time()) is not None
         return Receipts(members, is_dialling=bool(self._dialler.pending) or is_due)
 
@@ -279,7 +282,9 @@ class Links:
             case Report():
                 report = decode_report(message.body)
                 page = report.page if can_open(report.page, neighbour.address) else ""
-                self._roster.note_report(neighbour.id, evolve(report, page=page))
+                self._roster.note_report(
+                    neighbour.id, evolve(report, page=page), self._wall_clock()
+                )
             case LabelAnswer():
                 self.labelling.take(neighbour, message)
             case KnownRelease() | ReleaseUpdate():

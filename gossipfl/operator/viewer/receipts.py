@@ -1,7 +1,8 @@
 """What the members have confirmed to a viewer of all that it knows."""
 
-from attrs import Factory, frozen
+from attrs import Factory, evolve, frozen
 
+from gossipfl.fleet.releases import HeldRelease
 from gossipfl.gossip.links.mesh import Neighbour
 from gossipfl.jobs.topics.certificates import CertificateTopic
 from gossipfl.operator.viewer.delivery import Delivery
@@ -14,6 +15,7 @@ class Receipt:
     is_equal: it has the viewer's revocations, admissions and definition, and nothing newer.
     releases: the subjects whose newest release it has.
     has_told_releases: it has no release that the viewer lacks.
+    held: its newest release of a model.
     """
 
     serial: int
@@ -22,6 +24,7 @@ class Receipt:
     is_equal: bool
     releases: list[int] = Factory(list)
     has_told_releases: bool = False
+    held: HeldRelease | None = None
 
 
 @frozen
@@ -33,7 +36,10 @@ class Receipts:
 
 
 def read_receipt(
-    certificates: CertificateTopic, delivery: Delivery, neighbour: Neighbour
+    certificates: CertificateTopic,
+    delivery: Delivery,
+    neighbour: Neighbour,
+    held: HeldRelease | None,
 ) -> Receipt:
     ours = certificates.summary()
     theirs = certificates.summary_of(neighbour)
@@ -44,4 +50,6 @@ def read_receipt(
         is_equal=theirs == ours and not delivery.awaits(neighbour),
         releases=delivery.confirmed(neighbour),
         has_told_releases=delivery.has_answered(neighbour),
+        # It comes at once, and also from a member of 0.12.
+        held=held and evolve(held, adopted=delivery.adopted(neighbour)),
     )

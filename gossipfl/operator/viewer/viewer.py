@@ -252,7 +252,9 @@ class Viewer:
                     self._check_soon(nursery, neighbour.id, in_group=True)
             if now_s >= self._settled_s:
                 self._note_unreached()
-            self.roster.note_revoked(self.context.credentials.revocations.serials)
+            self.roster.note_revoked(
+                self.context.credentials.revocations.serials, self._wall_clock()
+            )
             self.roster.tell_problems(self._wall_clock())
             newest = self.roster.revision, self._alarms.revision, self.notice
             if revision != newest:

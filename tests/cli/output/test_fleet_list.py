@@ -7,6 +7,7 @@ import pytest
 
 from gossipfl.cli.output.fleet_list import print_fleet
 from gossipfl.common.json_records import from_json
+from gossipfl.fleet.releases import HeldRelease, describe_held
 from gossipfl.fleet.view import Alarm, Condition, DeviceView, FleetView
 from gossipfl.tasks.live.predictions import Prediction
 
@@ -38,10 +39,15 @@ def test_times_are_easy_to_read(capsys, condition, heard_s, days, expected):
 
 @pytest.mark.parametrize(
     ("release", "expected"),
-    [("3, withdrawn", " taken back"), ("2, rolled-back", "2, taken back"), ("1, adopted",) * 2],
+    [
+        (HeldRelease(3, "withdrawn", withdraws=2), "release 2 was taken back by the operator"),
+        (HeldRelease(2, "rolled-back", adopted=1), "release 1 is in use; release 2 was worse"),
+        (HeldRelease(1, "trying", is_settings=True), "settings release 1 is being tested"),
+    ],
 )
 def test_a_release_is_taken_back(capsys, release, expected):
-    device = DeviceView(name="attic", serial=1, condition=Condition.LEARNING, release=release)
+    state = describe_held([release])
+    device = DeviceView(name="attic", serial=1, condition=Condition.LEARNING, release_state=state)
     print_fleet(FleetView(cluster="home", now_s=NOW_S, devices=(device,)))
     assert expected in capsys.readouterr().out
 

@@ -7,7 +7,7 @@ import { showSensors } from "./sensors.js";
 import { get } from "./server.js";
 import { deviceActions } from "./steering.js";
 import { drawTrend } from "./trend.js";
-import { NONE, ago, bytes, certificate, clock, day, isCurrent, moment, percent, quality, release, seen } from "./words.js";
+import { NONE, ago, bytes, certificate, clock, day, isCurrent, moment, percent, quality, seen } from "./words.js";
 
 // Seconds between two requests for the journal of the same device.
 const JOURNAL_S = 15;
@@ -95,7 +95,7 @@ function facts(device) {
     ["Received", device.received_bytes === null ? null : bytes(device.received_bytes)],
     ["Battery", device.battery === null ? null : percent(device.battery)],
     ["Free disk", device.disk_free_bytes === null ? null : bytes(device.disk_free_bytes)],
-    ["Released model", device.release && release(device.release)],
+    ["Releases", device.release_state && capitalise(device.release_state)],
     ["Version", device.version],
     ["Certificate lasts", certificateEnd],
   ].filter(([, value]) => value !== null && value !== undefined && value !== "");

@@ -45,6 +45,9 @@ const CONDITIONS = {
 const devices = new Map();
 let order = [];
 let words = [];
+let newest = null;
+// The machines that this page has shown, and that are gone.
+const gone = new Set();
 // The devices that are listed only on request.
 let folded = new Set();
 let isUnfolded = false;
@@ -68,9 +71,10 @@ function receive(news) {
   setColours(news.colours);
   for (const device of news.devices) devices.set(device.name, device);
   ({ order, words } = news);
+  newest = news;
   folded = new Set(news.folded);
   const present = new Set(order);
-  for (const name of devices.keys()) if (!present.has(name)) devices.delete(name);
+  for (const name of devices.keys()) if (!present.has(name) && devices.delete(name)) gone.add(name);
   setText(find("cluster"), news.cluster);
   find("unshown").replaceChildren(...prose(news.unshown));
   find("unshown").hidden = !news.unshown;
@@ -110,7 +114,7 @@ function show(isLater = false) {
   const tools = find(hasMachines ? "classes" : "conditions").parentElement;
   if (find("search").parentElement !== tools) tools.append(find("search"));
   find(hasMachines ? "sheet" : "nothing").after(find("unshown"));
-  showReleases(members);
+  showReleases(members, newest);
   showMesh(members, member);
   showExchanges(members);
   showTogether(members, ({ name }) => isUnfolded || !folded.has(name));
@@ -130,7 +134,7 @@ function choose(all) {
   const named = devices.get(name || usual) ?? all.find(({ device }) => name && device === name) ?? null;
   if (named?.device === name && name) history.replaceState(null, "", addressOf(named.name));
   find("unknown").hidden = !name || named !== null;
-  setText(find("unknown"), `There is no machine “${name}” here.`);
+  setText(find("unknown"), gone.has(name) ? `${name} is no longer part of the cluster.` : `There is no machine “${name}” here.`);
   return named ?? (all.length === 1 ? all[0] : null);
 }
 

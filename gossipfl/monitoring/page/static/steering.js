@@ -1,9 +1,11 @@
 // Changes to the cluster, where the server offers them. Each is explained and confirmed first.
 
-import { button, find, html, setProse, setText } from "./elements.js";
+import { button, find, fold, html, keepFocus, setProse, setText } from "./elements.js";
+import { capitalise } from "./gain.js";
 import { offers, post } from "./server.js";
-import { isReleased, release as describe } from "./words.js";
+import { byName, instant } from "./words.js";
 
+const [NAMES_SHOWN, STEPS_SHOWN] = [12, 4];
 const canSteer = offers("steering");
 
 /** The buttons for one device, or null. */
@@ -32,30 +34,33 @@ export function deviceActions(name) {
   );
 }
 
-/** The state of released models below the list, and buttons to change it. */
-export function showReleases(devices) {
-  const counts = new Map();
-  for (const { release } of devices) {
-    if (release) counts.set(release, (counts.get(release) ?? 0) + 1);
-  }
+/** Which devices use and test which release, what has become of each, and buttons to change it.  steps: the oldest first. */
+export function showReleases(devices, { releases: steps, revocable }) {
+  const groups = Map.groupBy(devices.filter((each) => each.release_state), (each) => each.release_state);
+  const section = find("releases");
   // The page of a single node says it among its other values.
-  find("releases").hidden = !canSteer && (devices.length === 1 || !counts.size);
-  const lines = [...counts].sort().reverse().map(
-    ([release, count]) => `${describe(release)}: ${count} device${count === 1 ? "" : "s"}`,
-  );
-  const state = lines.join("\n");
-  if (find("releases").dataset.state === state) return;
-  find("releases").dataset.state = state;
-  find("releases").replaceChildren(...[
-    html("h2", {}, "Released models"),
-    ...(lines.length ? lines : ["No model has been released. The devices use the one that they learn together."])
-      .map((line) => html("p", {}, line)),
-    canSteer && html(
+  section.hidden = !canSteer && !steps.length && (devices.length === 1 || !groups.size);
+  const lines = [...groups].map(([state, own]) => `${capitalise(state)}: ${nameAll(own)}`).sort().reverse();
+  const history = steps.map(({ time_s, text }) => [instant(time_s), `${text}.`]).reverse();
+  const state = JSON.stringify([lines, history, revocable]);
+  if (section.dataset.state === state) return;
+  section.dataset.state = state;
+  const list = (items) => html("ul", {}, items.map(([time, text]) => html("li", {}, html("time", {}, time), " ", text)));
+  keepFocus(() => section.replaceChildren(
+    html("h2", {}, "Releases"),
+    ...(lines.length ? lines : ["No release is in use. The devices use the model that they learn together."]).map((line) => html("p", {}, line)),
+    ...fold(history, "steps", list, STEPS_SHOWN),
+    !canSteer ? "" : html(
       "div", { class: "actions" },
       button("Release a model…", () => openDialog(publication())),
-      [...counts.keys()].some(isReleased) ? button("Take back the newest…", () => openDialog(withdrawal), "grave") : null,
+      revocable ? button(`Take back release ${revocable}…`, () => openDialog(withdrawal(revocable)), "grave") : null,
     ),
-  ].filter((part) => part));
+  ), section);
+}
+
+function nameAll(devices) {
+  const names = devices.map(({ name }) => name).sort(byName);
+  return names.slice(0, NAMES_SHOWN).join(", ") + (names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "");
 }
 
 function publication() {
@@ -70,13 +75,13 @@ function publication() {
   };
 }
 
-const withdrawal = {
-  title: "Take back the newest model?",
+const withdrawal = (number) => ({
+  title: `Take back release ${number}?`,
   text: "All devices stop using it, also those that have adopted it already. They go on with the model from before.",
   action: "Take back",
   isGrave: true,
   path: "roll-back",
-};
+});
 
 /** Explains a change. The server's answer takes the place of the explanation. */
 export function openDialog({ title, text, action, path, name, key, isGrave, file, onDone }) {
@@ -98,8 +103,14 @@ export function openDialog({ title, text, action, path, name, key, isGrave, file
     setText(cancel, "Close");
     cancel.focus();
   }, isGrave ? "main grave" : "main");
+  // The change can remove the button that has opened the dialog.
+  const heir = document.activeElement.closest("#releases") ?? find("summary");
+  const onclose = () => {
+    dialog.remove();
+    if (document.activeElement === document.body) heir.focus();
+  };
   const dialog = html(
-    "dialog", { "aria-label": title, onclose: () => dialog.remove() },
+    "dialog", { "aria-label": title, onclose },
     html("h2", {}, title), explanation, file ?? null, html("div", { class: "actions" }, cancel, confirm),
   );
   document.body.append(dialog);

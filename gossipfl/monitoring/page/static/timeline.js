@@ -139,6 +139,7 @@ function groupMarks(marks, x) {
 }
 
 function describeMark(kind, subject) {
+  if (kind === "release") return subject;
   return kind === "definition" ? "new columns or settings" : `${subject} ${HAPPENINGS[kind]}`;
 }
 

@@ -174,30 +174,6 @@ export function reading(value) {
   return Math.abs(value) >= 100 || value === 0 ? value.toFixed(0) : String(value.toPrecision(3));
 }
 
-const PHASES = {
-  fetching: "is on its way",
-  waiting: "waits for its turn",
-  trying: "is being tested",
-  judged: "has been tested",
-  passed: "has passed its test",
-  adopted: "is in use",
-  unusable: "cannot be used",
-  "rolled-back": "was worse, and was taken back",
-};
-
-/** A sentence about a release, which is given as its number and its phase. */
-export function release(text) {
-  const [number, phase] = text.split(", ");
-  // The number is that of the message that takes back an earlier release.
-  if (phase === "withdrawn") return "The newest release was taken back";
-  return `Release ${number} ${PHASES[phase] ?? phase ?? ""}`.trim();
-}
-
-/** Whether a release can still be taken back. */
-export function isReleased(text) {
-  return !["rolled-back", "withdrawn"].includes(text.split(", ")[1]);
-}
-
 // With fewer validation rows, chance alone often moves an accuracy by ten points.
 const ROWS_MIN = 30;
 
