@@ -46,7 +46,7 @@ EARLIER: Final = "earlier"
 # those are the newest.
 LASTING: Final = (
     *("alarms", "alarm messages", "alarm runs", "past alarms", "silence"),
-    *("beyond limits", "delivery", "levels", "watched", "ended alarms"),
+    *("beyond limits", "delivery", "levels", "watched", "ended alarms", "limit units"),
     *("members", "fleet", "timeline", "absences", "mqtt topics", MACHINES, TITLED),
     *("groups", "own group", "ranges", "concerns", "sizes", "answers", "steady answers"),
     *("device", "stamp", RUNNING),
