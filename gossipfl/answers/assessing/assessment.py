@@ -109,6 +109,7 @@ def assess(
     gaps: Mapping[str, Mask] | None = None,
     level: float = 90.0,
     explains: bool = False,
+    is_live: bool = False,
 ) -> Assessment:
     """Answer the examples f32[n, inputs]. Later calls with the same model object are quicker.
 
@@ -116,6 +117,7 @@ def assess(
     gaps: `Features.gaps` or `Inputs.gaps`, for rows that were filled with `model.row_scale`.
     level: the percentage of true values that the intervals should hold.
     explains: also find the reasons, for which the model answers up to 8,000 rows for each row.
+    is_live: the model is that of a running node, which is less sure also without experience.
     Raises ConfigError for another level than 50 to 99, and for too many columns to explain.
     """
     if not LEVELS[0] <= level <= LEVELS[-1]:
@@ -144,12 +146,15 @@ def assess(
     if is_beyond and model.experience and model.experience.intervals:
         variance += _extrapolation_variance(model, beyond)
     low, high = _interval(model, outputs, level, variance, stretch)
+    softened = outputs  # a stored model without experience keeps its answers
+    if model.manifest.schema.classes and (model.experience or is_live):
+        softened = _softened(outputs, variance, stretch)
     return Assessment(
         outputs=outputs,
         answers=_answers(model, outputs),
         low=low,
         high=high,
-        softened=_softened(outputs, variance, stretch) if model.manifest.schema.classes else None,
+        softened=softened if model.manifest.schema.classes else None,
         missing=missing,
         outside=outside,
         furthest=furthest,

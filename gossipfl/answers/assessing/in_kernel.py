@@ -221,7 +221,7 @@ def _targets(model: TrainedModel) -> Float64Array:
 
 def _kind(model: TrainedModel) -> int:
     if model.manifest.schema.classes:
-        return answers.CLASSES
+        return answers.DOUBTED_CLASSES if model.experience else answers.CLASSES
     return answers.LABELS if model.manifest.loss == "binary" else answers.VALUES
 
 

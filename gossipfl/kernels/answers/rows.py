@@ -12,6 +12,7 @@ from gossipfl.kernels.reference.answers import (
     BEYOND,
     CLASSES,
     DEVIATION,
+    DOUBTED_CLASSES,
     FACTOR,
     HIGH,
     KNOWN_HIGH,
@@ -78,8 +79,8 @@ def answer_rows(
             _draw(doubts, draw, inside, gaps, at(work, 13 * room), drawn)
             is_held = is_held and find_outputs(model, state, drawn, others)
             _add_changes(count, kind, results, others, 1 / draws, variances)
-        if kind == CLASSES:
-            _find_class(count, variances, 1 + excess, results)
+        if kind in (CLASSES, DOUBTED_CLASSES):
+            _find_class(count, variances, 1 + excess, kind == DOUBTED_CLASSES, results)
         else:
             is_held &= _find_intervals(
                 intervals, level, targets, variances, 1 + excess, beyond, results
@@ -173,7 +174,7 @@ def _draw(doubts, draw, inside, gaps, work, out):
 @register_jitable
 def _add_changes(count, kind, outputs, others, weight, variances):
     common = 0.0
-    if count > 1 and kind == CLASSES:  # only differences of logits count
+    if count > 1 and kind in (CLASSES, DOUBTED_CLASSES):  # only differences of logits count
         best = _find_largest(outputs, count)
         common = others[best] - outputs[best]
     for output in range(count):
@@ -191,22 +192,24 @@ def _find_largest(outputs, count):
 
 
 @register_jitable
-def _find_class(count, variances, stretch, out):
+def _find_class(count, variances, stretch, is_doubted, out):
     if count == 1:  # the other class has the logit 0
         best = int(out[0] > 0)
-        total = 1 + _odds(-abs(out[0]), variances[0], stretch)
+        total = 1 + _odds(-abs(out[0]), variances[0], stretch, is_doubted)
     else:
         best = _find_largest(out, count)
         total = 0.0
         for output in range(count):
-            total += _odds(out[output] - out[best], variances[output], stretch)
+            total += _odds(out[output] - out[best], variances[output], stretch, is_doubted)
     out[0] = best
     out[1] = 1 / total
 
 
 @register_jitable
-def _odds(margin, variance, stretch):
-    return math.exp(margin / (stretch * math.sqrt(1 + math.pi / 8 * variance)))
+def _odds(margin, variance, stretch, is_doubted):
+    if is_doubted:
+        margin /= stretch * math.sqrt(1 + math.pi / 8 * variance)
+    return math.exp(margin)
 
 
 @register_jitable

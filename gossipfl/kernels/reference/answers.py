@@ -9,8 +9,8 @@ import numpy as np
 from gossipfl.kernels.reference.cells import GAP, UNKNOWN
 from gossipfl.kernels.reference.imputation import ESTIMATED, HIGHEST, LOWEST, estimate
 
-# What the outputs mean.
-VALUES, LABELS, CLASSES = range(3)
+# What the outputs mean. The probability of a DOUBTED class falls for readings out of range.
+VALUES, LABELS, CLASSES, DOUBTED_CLASSES = range(4)
 # Flags of a row: a reading is out of range, one is missing or an unknown text, or float32 may not
 # hold the numbers.
 BEYOND, REPLACED, TOO_LARGE = 1, 2, 4
@@ -102,8 +102,8 @@ def _answer_row(tables: Tables, level: Any, row: Any, states: Any, excess: Any, 
         return TOO_LARGE
     count = len(outputs)
     stretch = 1 + excess.sum()
-    if tables.kind == CLASSES:
-        out[:2] = _likeliest(outputs, changes, stretch)
+    if tables.kind in (CLASSES, DOUBTED_CLASSES):
+        out[:2] = _likeliest(outputs, changes, stretch, tables.kind == DOUBTED_CLASSES)
         return flags
     out[:count] = np.exp(-np.logaddexp(0, -outputs)) if tables.kind == LABELS else outputs
     if len(tables.errors):
@@ -171,14 +171,15 @@ def _distances(tables: Tables, row: Any, low: Any, high: Any) -> Any:
     return deviations / (1 + deviations / tables.reach)
 
 
-def _likeliest(logits: Any, changes: Any, stretch: float) -> tuple[int, float]:
+def _likeliest(logits: Any, changes: Any, stretch: float, is_doubted: bool) -> tuple[int, float]:
     if len(logits) == 1:
         logits = np.append(0, logits)
         changes = np.hstack([np.zeros_like(changes), changes])
     best = int(logits.argmax())
     margins = logits - logits[best]
-    variances = ((changes - changes[:, best, None]) ** 2).mean(0)
-    margins /= stretch * np.sqrt(1 + math.pi / 8 * variances)
+    if is_doubted:
+        variances = ((changes - changes[:, best, None]) ** 2).mean(0)
+        margins /= stretch * np.sqrt(1 + math.pi / 8 * variances)
     return best, 1 / np.exp(margins).sum()
 
 

@@ -236,7 +236,7 @@ class RowPredictor(Predictor):
         if self._schema.classes:
             from gossipfl.answers.assessing.assessment import assess  # values need none of it
 
-            softened = assess(model, examples, gaps=gaps).softened
+            softened = assess(model, examples, gaps=gaps, is_live=bool(self._sure)).softened
             assert softened is not None
             codes, shares = self._targets.read(softened)
         else:

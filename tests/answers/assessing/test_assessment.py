@@ -240,6 +240,12 @@ def test_a_class_is_less_sure_without_the_input_that_decides(train):
     assert train("state").predict(asked[1:3], sure=70).tolist() == ["windy", None]
 
 
+def test_a_model_of_an_earlier_release_is_as_sure_as_it_was(train):
+    earlier = evolve(train("state").trained, experience=None)
+    assessment = assess(earlier, rows([10, 12, 30, 0], [10, 12, NAN, 0]))
+    assert assessment.confidence == pytest.approx(assessment.answers.max(1))
+
+
 def test_predict_of_a_file_gives_the_probability_of_a_call(train, tmp_path):
     model = train("state")
     model.save(tmp_path / "model")
