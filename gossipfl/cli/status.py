@@ -45,7 +45,6 @@ CLASS_COMMAND: Final = re.compile(r"`(gossipfl cluster define --categories [^`]+
 FAULTS: Final = ("silent", "alarm")
 # Characters of a label in a terminal. A longer name would narrow the texts of all lines.
 LABEL_MAX: Final = 16
-# What happens to a release, as the page says it (words.js).
 _GROUP_STATES: Final = {
     "none": "waiting for groups",
     "refused": "refusing its group",
