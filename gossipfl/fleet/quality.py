@@ -7,6 +7,7 @@ from attrs import evolve
 
 from gossipfl.fleet.view import DeviceView
 from gossipfl.learning.quality import ROWS_MIN
+from gossipfl.tasks.live.predictions import reading
 
 # A class of which the model recognises a smaller share is worth a remark.
 WEAK_SHARE: Final = 0.5
@@ -34,6 +35,37 @@ def with_others_accuracy(devices: Sequence[DeviceView]) -> list[DeviceView]:
         return evolve(device, others_accuracy=min(1.0, max(0.0, accuracy)))
 
     return [completed(device) for device in devices]
+
+
+def describe_score(device: DeviceView) -> tuple[str, str]:
+    """The quality of its model, and what that is a measure of. Both can be ""."""
+    value, meaning = _score(device)
+    if meaning and device.faulty_rows:
+        meaning += f"; faulty rows left out or limited: {device.faulty_rows:,}"
+    return value, meaning
+
+
+def _score(device: DeviceView) -> tuple[str, str]:
+    ahead = device.predictions[0].ahead if device.predictions else None
+    if ahead and ahead.beside_usual:
+        return f"{100 * ahead.beside_usual:.0f} %", "of the seasonal baseline's error"
+    if device.accuracy is not None:
+        return _accuracy(device.accuracy, device.validation_rows, device.others_accuracy)
+    if device.error is not None:
+        naive = device.naive_error
+        beside = f"; repeating the last value has ± {reading(naive)}" if naive else ""
+        return f"± {reading(device.error)}", f"typical error{beside}"
+    return ("", "") if device.loss is None else (reading(device.loss), "loss")
+
+
+def _accuracy(own: float, rows: int | None, others: float | None) -> tuple[str, str]:
+    """rows: None if the node names no number."""
+    if rows is None or rows >= ROWS_MIN:
+        return f"{100 * own:.1f} %", f"accuracy on {rows:,} rows" if rows else "accuracy"
+    few = f"too few test rows ({rows})"
+    if others is None:
+        return "", few
+    return f"{100 * others:.1f} %", f"accuracy on the other devices; {few}"
 
 
 def remark_on(device: DeviceView) -> str:

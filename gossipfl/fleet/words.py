@@ -7,7 +7,7 @@ from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from gossipfl.common.local_time import local_time
-from gossipfl.fleet.view import AlarmRecord, EndedAlarm, LimitScale, Silence, Silent
+from gossipfl.fleet.view import Alarm, AlarmRecord, EndedAlarm, LimitScale, Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
 
@@ -120,10 +120,7 @@ def _amount(reading: float, record: AlarmRecord) -> str:
 
 
 def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool = False) -> str:
-    """Such as "began at 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36".
-
-    The page has the same words in `record.js`.
-    """
+    """Such as "began at 9.4 °C, highest 11.3 °C at 11:31, no readings from 11:32 to 11:36"."""
     if record is None:
         return ""
     parts = []
@@ -144,6 +141,14 @@ def describe_record(record: AlarmRecord | None, now_s: float, *, has_ended: bool
     if record.unread_s is not None:
         parts.append(f"no readings since {day_and_hour(record.unread_s, now_s)}")
     return ", ".join(parts)
+
+
+def describe_alarm(alarm: Alarm, now_s: float) -> str:
+    """What follows the word "alarm", such as "since 11:30: air > 8, began at 9.4 °C"."""
+    parts = [alarm.rule, describe_record(alarm.record, now_s)]
+    if alarm.quiet_since_s is not None and not (alarm.record and alarm.record.unread_s):
+        parts.append(f"but no new rows since {day_and_hour(alarm.quiet_since_s, now_s)}")
+    return f"since {day_and_hour(alarm.since_s, now_s)}: {', '.join(filter(None, parts))}"
 
 
 def describe_ended(alarms: Sequence[EndedAlarm], now_s: float) -> str:

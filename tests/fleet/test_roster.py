@@ -5,9 +5,10 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from gossipfl.cli.output.fleet_list import _quality, print_fleet
+from gossipfl.cli.output.fleet_list import print_fleet
 from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.metrics import write_metrics
+from gossipfl.fleet.quality import describe_score
 from gossipfl.fleet.roster import Device, Roster
 from gossipfl.fleet.view import Condition, DeviceView
 from gossipfl.fleet.vitals import Activity, Exchanges, Trouble, Vitals, encode, to_codes
@@ -222,12 +223,18 @@ def test_an_excluded_device_is_reported_once(roster: Roster, log: Log) -> None:
 def test_the_error_of_a_chip_is_shown_beside_the_same_as_now_with_its_trend(roster: Roster) -> None:
     send(roster, ATTIC, evolve(WELL, accuracy=None, loss=None, error=0.25, naive_error=0.5))
     assert show(roster, "attic").trend == (0.25,)
-    assert _quality(show(roster, "attic")) == "error 0.25 (repeating the last value: 0.5)"
+    assert describe_score(show(roster, "attic")) == (
+        "± 0.250",
+        "typical error; repeating the last value has ± 0.500",
+    )
 
 
 def test_the_shown_error_names_the_faulty_rows(roster: Roster) -> None:
     send(roster, ATTIC, evolve(WELL, accuracy=None, error=0.25, faulty_rows=12))
-    assert _quality(show(roster, "attic")) == "error 0.25 (faulty rows: 12)"
+    assert describe_score(show(roster, "attic")) == (
+        "± 0.250",
+        "typical error; faulty rows left out or limited: 12",
+    )
 
 
 def test_the_list_shows_how_the_error_of_a_chip_falls(roster: Roster, capsys) -> None:

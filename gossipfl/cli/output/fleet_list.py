@@ -16,7 +16,7 @@ from gossipfl.common.listing import NAMES_MAX, count_of, first_names
 from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import describe_gain
-from gossipfl.fleet.quality import remark_on
+from gossipfl.fleet.quality import describe_score, remark_on
 from gossipfl.fleet.view import (
     PROBLEMS,
     DeviceView,
@@ -24,7 +24,6 @@ from gossipfl.fleet.view import (
     by_device,
 )
 from gossipfl.fleet.words import day_and_hour
-from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.monitoring.page.sentence import Headline, make_headline
 
 # Columns of a list that is not printed on a terminal, so that no cell is cut.
@@ -144,7 +143,7 @@ def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
     return (
         device.condition.value + ", alarms hidden" * device.hides_alarms,
         _seen(device, now_s),
-        _quality(device),
+        " ".join(describe_score(device)).strip(),
         "" if device.drift is None else f"{100 * device.drift:.0f} %",
         "" if device.rounds is None else f"{device.rounds:,}",
         device.release_state,
@@ -171,31 +170,3 @@ def _time_left(seconds: float) -> str:
     if days < 0:
         return "expired"
     return f"{days / 365:.0f} years" if days > 730 else count_of(days, "day")
-
-
-def _quality(device: DeviceView) -> str:
-    score = _score(device)
-    if score and device.faulty_rows:
-        return f"{score} (faulty rows: {device.faulty_rows:,})"
-    return score
-
-
-def _score(device: DeviceView) -> str:
-    if device.accuracy is not None:
-        return _accuracy(device.accuracy, device.validation_rows, device.others_accuracy)
-    if device.error is not None:
-        naive = (
-            f" (repeating the last value: {device.naive_error:.4g})" if device.naive_error else ""
-        )
-        return f"error {device.error:.4g}{naive}"
-    return "" if device.loss is None else f"loss {device.loss:.4g}"
-
-
-def _accuracy(own: float, rows: int | None, others: float | None) -> str:
-    """In the words of the page.  rows: None if the node names no number."""
-    if rows is None:
-        return f"{100 * own:.1f} %"
-    if rows >= ROWS_MIN:
-        return f"{100 * own:.1f} % of {rows:,} rows"
-    text = f"too few test rows ({rows})"
-    return text if others is None else f"{text}; others {100 * others:.1f} %"

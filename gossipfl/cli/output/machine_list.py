@@ -13,8 +13,8 @@ from gossipfl.cli.output.terminal import UncutTable
 from gossipfl.common.vocabulary.names import split_unit
 from gossipfl.data.cells.words import clean_text
 from gossipfl.fleet.colours import choose_colours, meaning_of
-from gossipfl.fleet.view import Alarm, DeviceView, FleetView
-from gossipfl.fleet.words import describe_record, describe_silence, since
+from gossipfl.fleet.view import DeviceView, FleetView
+from gossipfl.fleet.words import describe_alarm, describe_silence, since
 from gossipfl.monitoring.page.machines import past_day
 from gossipfl.monitoring.page.sentence import Headline
 from gossipfl.tasks.live.predictions import Prediction, reading
@@ -59,7 +59,8 @@ def draw_machines(view: FleetView, width: int) -> Group:
     table = UncutTable("device", "its model says", days)
     for device in view.devices:
         rows = [
-            (Text(_describe_alarm(each, view.now_s), "bold red"), Text()) for each in device.alarms
+            (Text(clean_text(f"alarm {describe_alarm(each, view.now_s)}"), "bold red"), Text())
+            for each in device.alarms
         ]
         rows += [
             (Text(clean_text(f"silent: {describe_silence(each, view.now_s)}"), "bold red"), Text())
@@ -91,16 +92,6 @@ def _name_days(view: FleetView) -> str:
     if any(past_day(device, view.now_s) for device in drawn):
         return "last 24 hours of its rows"
     return "last 24 hours" if drawn else ""
-
-
-def _describe_alarm(alarm: Alarm, now_s: float) -> str:
-    """In the words of the page."""
-    text = f"alarm since {since(alarm.since_s, now_s)}: {clean_text(alarm.rule)}"
-    if course := describe_record(alarm.record, now_s):
-        text += f", {clean_text(course)}"
-    if alarm.quiet_since_s is None or (alarm.record and alarm.record.unread_s):
-        return text
-    return f"{text}, but no new rows since {since(alarm.quiet_since_s, now_s)}"
 
 
 def _choose_marks(view: FleetView) -> Marks:

@@ -21,6 +21,7 @@ from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import Names
 from gossipfl.data.streaming.curves import Curves
 from gossipfl.fleet.view import Limit, SensorView
+from gossipfl.fleet.words import describe_record
 from gossipfl.monitoring.page.messages import CHANGING, JSON, Request, Response, Routes, say
 from gossipfl.tasks.expected_range import expected_range, hour_of
 from gossipfl.tasks.live.deviations import compared, describe_change
@@ -67,8 +68,9 @@ def curve_routes(read: ReadPast, clock: Callable[[], float]) -> Routes:
 
     async def show(request: Request) -> Response:
         query = request.query
+        now_s = clock()
         try:
-            until_s = float(query.get("until", clock()))
+            until_s = float(query.get("until", now_s))
             since_s = float(query.get("since", until_s - DAY_S))
             points = int(query.get("points", POINTS))
         except ValueError:
@@ -81,7 +83,7 @@ def curve_routes(read: ReadPast, clock: Callable[[], float]) -> Routes:
         is_packed = "gzip" in request.headers.get("accept-encoding", "")
 
         def encode() -> bytes:
-            found = describe_curves(past, since_s, until_s, min(max(points, 1), POINTS_MAX))
+            found = describe_curves(past, since_s, until_s, min(max(points, 1), POINTS_MAX), now_s)
             body = json.dumps(found, separators=(",", ":")).encode()
             return zlib.compress(body, 4, _GZIP) if is_packed else body
 
@@ -92,7 +94,7 @@ def curve_routes(read: ReadPast, clock: Callable[[], float]) -> Routes:
 
 
 def describe_curves(
-    past: MachinePast, since_s: float, until_s: float, points: int
+    past: MachinePast, since_s: float, until_s: float, points: int, now_s: float
 ) -> dict[str, Any]:
     """Point i has the rows that are nearest to `start_s + i * step_s`. None is a gap.
 
@@ -135,7 +137,7 @@ def describe_curves(
     first_s, last_s = recent.times[[0, -1]].tolist() if len(recent.times) else (None, None)
     episodes = [*map(_describe_episode, past.episodes)]
     faults = [*map(attrs.asdict, past.faults)]
-    limits = [attrs.asdict(limit) | {"column": column} for column, limit in limited]
+    limits = [_describe_limit(limit, now_s) | {"column": column} for column, limit in limited]
     return {
         **{"since_s": since_s, "until_s": until_s, "first_s": first_s, "last_s": last_s},
         **{"start_s": start_s, "step_s": step_s},
@@ -172,6 +174,14 @@ def _add_alarms(
             lane[place] = value if known is None else choose(known, value)
         if means[place] is None:
             means[place] = value
+
+
+def _describe_limit(limit: Limit, now_s: float) -> dict[str, Any]:
+    texts = [
+        describe_record(record, now_s, has_ended=until_s is not None)
+        for (_, until_s), record in zip(limit.alarms, limit.records, strict=False)
+    ]
+    return attrs.asdict(limit) | {"texts": texts}
 
 
 def _describe_episode(episode: Episode) -> dict[str, Any]:

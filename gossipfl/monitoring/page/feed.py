@@ -17,7 +17,9 @@ from gossipfl.fleet.gain import (
     summarise_gain,
     write_error,
 )
+from gossipfl.fleet.quality import describe_score
 from gossipfl.fleet.view import DeviceView, FleetView
+from gossipfl.fleet.words import describe_alarm
 from gossipfl.learning.quality import name_rows
 from gossipfl.learning.verdicts import Gain
 from gossipfl.monitoring.page.sentence import describe_faults, make_headline, needs_attention
@@ -39,12 +41,15 @@ class Feed:
 
     def __init__(self) -> None:
         self._sent: dict[str, DeviceView] = {}
+        self._day = 0
 
     def encode(self, view: FleetView) -> str:
         """The view as one line of JSON, with those devices that differ from the last call.
 
         It is free of "<", so that it can stand in a page.
         """
+        if (day := local_time(view.now_s).toordinal()) != self._day:
+            self._day, self._sent = day, {}  # "21:17" has become "yesterday 21:17"
         changed = [each for each in view.devices if self._is_news(each)]
         self._sent |= {each.name: each for each in changed}
         self._sent = {each.name: self._sent[each.name] for each in view.devices}
@@ -66,7 +71,7 @@ class Feed:
             "revocable": view.revocable,
             "order": list(self._sent),
             "folded": fold_devices(view.devices).folded,
-            "devices": [_describe(each) for each in changed],
+            "devices": [_describe(each, view.now_s) for each in changed],
         }
         return json.dumps(news, separators=(",", ":")).replace("<", "\\u003c")
 
@@ -77,9 +82,12 @@ class Feed:
         return attrs.evolve(device, heard_s=known.heard_s) != known
 
 
-def _describe(device: DeviceView) -> dict[str, Any]:
+def _describe(device: DeviceView, now_s: float) -> dict[str, Any]:
     fields = attrs.asdict(device, value_serializer=_finite)
     fields["trend"] = [_brief(each) for each in device.trend[-TREND_MAX:] if math.isfinite(each)]
+    fields["score"] = describe_score(device)
+    for each, alarm in zip(fields["alarms"], device.alarms, strict=True):
+        each["text"] = describe_alarm(alarm, now_s)
     for each, prediction in zip(fields["predictions"], device.predictions, strict=True):
         each["probability"] = each["share"]  # its name in openapi.json, and in all other answers
         each["outlook"] = "; ".join(filter(None, (describe_day(prediction), ask_unit(prediction))))

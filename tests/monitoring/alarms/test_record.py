@@ -9,7 +9,6 @@ import pytest
 import trio
 from attrs import evolve
 
-from gossipfl.cli.output.machine_list import _describe_alarm
 from gossipfl.fleet.alarm_rules.board import Board, Step
 from gossipfl.fleet.alarm_rules.language import Rule
 from gossipfl.fleet.alarm_rules.message import Origin, describe
@@ -18,6 +17,7 @@ from gossipfl.fleet.home_assistant import write_state
 from gossipfl.fleet.notes.notes import write_notes
 from gossipfl.fleet.report import DeviceReport, MachineReport, decode_report, encode_report
 from gossipfl.fleet.view import GAPS_MAX, Alarm, AlarmRecord, Condition, DeviceView
+from gossipfl.fleet.words import describe_alarm
 from gossipfl.monitoring.alarms.crossings import KEPT
 from gossipfl.tasks.live.predictions import NewestRow, Prediction
 from tests.monitoring.alarms import test_readings as files
@@ -238,8 +238,8 @@ def test_viewers_get_the_times_of_a_record_and_no_reading():
     alarm = Alarm(rule="air > 8", since_s=NOW_S, record=RECORD)
     packed = encode_report(DeviceReport(machines=(MachineReport(alarms=(alarm,)),)))
     (received,) = decode_report(packed).machines[0].alarms
-    assert _describe_alarm(received, NOW_S + 400) == (
-        "alarm since 08:00: air > 8, crossed the limit 2 times, no readings from 08:01 to 08:05, "
+    assert describe_alarm(received, NOW_S + 400) == (
+        "since 08:00: air > 8, crossed the limit 2 times, no readings from 08:01 to 08:05, "
         "no readings since 08:06"
     )
     (sent,) = msgpack.unpackb(packed)[0][0][3]

@@ -28,7 +28,7 @@ def curves(values, times=TIMES, kind="level"):
 
 def shown(given, span_s, points=720, **more):
     past = MachinePast(recent=given, wanted=given, **more)
-    return describe_curves(past, NOW_S - span_s, NOW_S, points)
+    return describe_curves(past, NOW_S - span_s, NOW_S, points, NOW_S)
 
 
 def get(given, query, **headers):

@@ -7,7 +7,7 @@ import { showSensors } from "./sensors.js";
 import { get } from "./server.js";
 import { deviceActions } from "./steering.js";
 import { drawTrend } from "./trend.js";
-import { NONE, ago, bytes, certificate, clock, day, isCurrent, moment, percent, quality, seen } from "./words.js";
+import { NONE, ago, bytes, certificate, clock, day, isCurrent, moment, percent, seen } from "./words.js";
 
 // Seconds between two requests for the journal of the same device.
 const JOURNAL_S = 15;
@@ -63,12 +63,12 @@ class Panel {
   }
 
   showContent(device) {
-    const [text, meaning] = quality(device);
+    const [text, meaning] = device.score;
     this.quality.replaceChildren(
-      html("p", {}, html("strong", {}, text), ` ${meaning}`),
+      html("p", {}, html("strong", {}, text || NONE), ` ${meaning || "not evaluated yet"}`),
       device.trend.length > 1 ? drawTrend(device.trend, 360, 80, `Trend of the ${meaning}`) : "",
     );
-    this.quality.hidden = device.condition === "serving" && text === NONE;
+    this.quality.hidden = device.condition === "serving" && !text;
     this.facts.replaceChildren(...facts(device).flatMap(([name, value]) => [html("dt", {}, name), html("dd", {}, value)]));
   }
 

@@ -4,9 +4,8 @@ import { linkTo } from "./address.js";
 import { arrange, button, html, prose, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
 import { isUnusual, stuckAt } from "./prediction.js";
-import { describeRecord } from "./record.js";
 import { get, offers } from "./server.js";
-import { duration, instant, now, period, since } from "./words.js";
+import { duration, instant, keepUnits, now, period, since } from "./words.js";
 
 // Entries that the list has at first, and that each request for more adds.
 const SHOWN = 5;
@@ -27,8 +26,8 @@ export function presentEvent({ predictions, fault, alarms }) {
 
 /** The stretches in which limits had an alarm. */
 export function alarmsOf(limits) {
-  return limits.flatMap(({ rule, column, alarms, records }) => alarms.map(([since_s, until_s], place) => (
-    { rule, column, since_s, until_s, record: records[place] ?? null }
+  return limits.flatMap(({ rule, column, alarms, records, texts }) => alarms.map(([since_s, until_s], place) => (
+    { rule, column, since_s, until_s, record: records[place] ?? null, course: texts[place] }
   )));
 }
 
@@ -120,7 +119,7 @@ export class Events {
     const isStuck = entry.way === "frozen";
     const sequel = isStuck ? "counts as missing until its reading moves" : "taken as the new level";
     const amount = measured && `${measured}${unit && `\u00a0${unit}`}`;
-    const detail = entry.rule ? describeRecord(entry.record, until_s !== null)
+    const detail = entry.rule ? entry.course && keepUnits(entry.course)
       : isStuck ? stuckAt(amount, is_increase)
       : expected && `${way ? "at first" : column}: ${is_increase ? `added ${amount} in one row, expected ${expected}` : `expected ${expected}, was ${amount}`}`;
     const isLabel = "number" in entry;

@@ -3,7 +3,7 @@
 import { addressOf } from "./address.js";
 import { arrange, find, html, prose, setText } from "./elements.js";
 import { drawTrend } from "./trend.js";
-import { NONE, bytes, certificate, isCurrent, moment, percent, quality, seen, traffic } from "./words.js";
+import { NONE, bytes, certificate, isCurrent, moment, percent, seen, traffic } from "./words.js";
 
 const rows = new Map();
 
@@ -71,8 +71,8 @@ class Row {
     this.element.classList.toggle("hides-alarms", device.hides_alarms);
     setText(this.heard, seen(device));
     this.heard.title = device.was_seen ? moment(device.heard_s) : "";
-    const [text, meaning] = quality(device);
-    setText(this.quality, text);
+    const [text, meaning] = device.score;
+    setText(this.quality, text || NONE);
     this.quality.title = meaning;
     setText(this.gain, isCurrent(device) ? device.gain?.sentence ?? "" : "");
     this.showTrend(device.trend);

@@ -2,8 +2,7 @@
 
 import { colourOf, drawDay, hours, isClass, isPast, rangeOf } from "./day.js";
 import { html, prose } from "./elements.js";
-import { describeRecord } from "./record.js";
-import { isCurrent, percent, reading, since, withoutUnit } from "./words.js";
+import { isCurrent, keepUnits, percent, reading, since, withoutUnit } from "./words.js";
 
 /** A line in words for one of a device's predictions, with the last day beside it. */
 export function showPrediction(device, prediction) {
@@ -98,11 +97,7 @@ export function showAnswer({ answer }) {
 
 /** A line for each alarm that holds now. */
 export function showAlarms(alarms) {
-  return alarms.map(({ rule, since_s, quiet_since_s, record }) => html(
-    "p", { class: "alarm" }, html("strong", {}, "Alarm"), ` since ${since(since_s)}: ${rule}`,
-    describeRecord(record) && `, ${describeRecord(record)}`,
-    quiet_since_s && !record?.unread_s ? `, but no new rows since ${since(quiet_since_s)}` : "",
-  ));
+  return alarms.map(({ text }) => html("p", { class: "alarm" }, html("strong", {}, "Alarm"), ` ${keepUnits(text)}`));
 }
 
 /** A line for the rows, or for each sensor, that have stopped coming. */

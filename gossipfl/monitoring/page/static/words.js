@@ -42,7 +42,7 @@ export function describeZones(offset) {
   const minutes = 60 * Number(offset.slice(1, 3)) + Number(offset.slice(3, 5));
   const server = nameZone(offset.startsWith("-") ? -minutes : minutes);
   const browser = nameZone(-new Date(now() * 1000).getTimezoneOffset());
-  return server === browser ? "" : `Times in the sentences at the top are in ${server}. Charts, lists and forms use your browser's ${browser}.`;
+  return server === browser ? "" : `Times in the sentences at the top and about alarms are in ${server}. Charts, lists and forms use your browser's ${browser}.`;
 }
 
 function nameZone(minutes) {
@@ -132,6 +132,11 @@ export function duration(length_s) {
   return length_s < 2 * DAY_S ? `${Math.round(length_s / HOUR_S)} h` : `${Math.round(length_s / DAY_S)} days`;
 }
 
+/** No line breaks between a reading and its unit in the record of an alarm. */
+export function keepUnits(text) {
+  return text.replace(/((?:began at|lowest|highest) \S*\d) /g, "$1\u00a0");
+}
+
 export function withoutUnit(name) {
   return name.replace(UNIT, "");
 }
@@ -165,42 +170,9 @@ export function percent(share, digits = 0) {
   return share === null ? NONE : `${fixed(100 * share, digits)} %`;
 }
 
-export function significant(value) {
-  return String(Number(value.toPrecision(3)));
-}
-
 /** A value with three digits, as displays of sensors show it. Large numbers are whole. */
 export function reading(value) {
   return Math.abs(value) >= 100 || value === 0 ? value.toFixed(0) : String(value.toPrecision(3));
-}
-
-// With fewer validation rows, chance alone often moves an accuracy by ten points.
-const ROWS_MIN = 30;
-
-function accuracy({ accuracy: own, validation_rows: rows, others_accuracy: others }) {
-  if (rows === null) return [percent(own, 1), "accuracy"];
-  if (rows >= ROWS_MIN) return [percent(own, 1), `accuracy on ${rows.toLocaleString("en")} rows`];
-  if (others !== null) return [percent(others, 1), `accuracy on the other devices; too few test rows here (${rows})`];
-  return [NONE, `too few test rows (${rows})`];
-}
-
-/** The quality of the model, and what it is a measure of. */
-export function quality(device) {
-  const [value, meaning] = score(device);
-  if (!device.faulty_rows) return [value, meaning];
-  return [value, `${meaning}; faulty rows left out or limited: ${device.faulty_rows.toLocaleString("en")}`];
-}
-
-function score(device) {
-  const ofBaseline = device.predictions[0]?.ahead?.beside_usual;
-  if (ofBaseline) return [percent(ofBaseline), "of the seasonal baseline's error"];
-  if (device.accuracy !== null) return accuracy(device);
-  if (device.error !== null && device.naive_error) {
-    return [`± ${significant(device.error)}`, `typical error; repeating the last value has ± ${significant(device.naive_error)}`];
-  }
-  if (device.error !== null) return [`± ${significant(device.error)}`, "typical error"];
-  if (device.loss !== null) return [significant(device.loss), "loss"];
-  return [NONE, "not evaluated yet"];
 }
 
 export function certificate(device) {
