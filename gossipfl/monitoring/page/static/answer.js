@@ -1,6 +1,6 @@
 // The model's answer to the readings of the form, with its interval and its reasons.
 
-import { fold, html, prose } from "./elements.js";
+import { fold, html, isNew, prose } from "./elements.js";
 import { capitalise } from "./gain.js";
 import { isPassing } from "./server.js";
 
@@ -50,9 +50,7 @@ export class Answer {
 
   /** A screen reader would repeat an equal answer. */
   replace(source, ...parts) {
-    const content = JSON.stringify(source);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, source)) return;
     const unfolded = [...this.element.querySelectorAll("details")].map(({ open }) => open);
     this.element.replaceChildren(...parts);
     this.element.querySelectorAll("details").forEach((details, place) => { details.open = unfolded[place] ?? false; });

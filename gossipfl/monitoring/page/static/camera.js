@@ -1,6 +1,6 @@
 // The cameras of a machine: the picture of an event, where it differs, and the words that name it.
 
-import { arrange, button, html, setProse, setText } from "./elements.js";
+import { arrange, button, html, isNew, setProse, setText } from "./elements.js";
 import { NORMAL } from "./labels.js";
 import { Picture, readPicture } from "./picture.js";
 import { RegionForm } from "./region.js";
@@ -192,9 +192,7 @@ class Camera {
   offerWords(event) {
     const { form, words } = this.cameras;
     const stretch = event?.stretch;
-    const content = JSON.stringify([stretch?.since_s, stretch?.until_s, stretch?.number, stretch?.word, words]);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, [stretch?.since_s, stretch?.until_s, stretch?.number, stretch?.word, words])) return;
     const name = (word) => {
       this.cameras.choose(event.entry);
       form.close();

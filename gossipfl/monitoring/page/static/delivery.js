@@ -1,6 +1,6 @@
 // What people do about the alarms of one machine: acknowledge, snooze, and maintenance.
 
-import { button, html, setProse } from "./elements.js";
+import { button, html, isNew, setProse } from "./elements.js";
 import { showAlarms, showSilences } from "./prediction.js";
 import { offers, post } from "./server.js";
 import { clock, date, duration, instant, now, period, since } from "./words.js";
@@ -28,9 +28,7 @@ export class Delivery {
     this.device = device;
     this.state = offers("alarms") ? device.delivery : null;
     this.opener.hidden = !this.state || this.state.is_maintained;
-    const content = JSON.stringify([this.state, device.alarms, device.silences, this.asked, date(now())]);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, [this.state, device.alarms, device.silences, this.asked, date(now())])) return;
     const hadFocus = this.element.contains(document.activeElement);
     const { alarms = [], snoozes = [], maintenance = [] } = this.state ?? {};
     this.cards.replaceChildren(

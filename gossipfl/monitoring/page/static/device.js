@@ -1,7 +1,7 @@
 // The device of the chosen machine: sensors, quality and journal. They are folded away if there is more to see.
 
 import { deviceOf } from "./address.js";
-import { find, html, prose, setText } from "./elements.js";
+import { find, html, isNew, prose, setText } from "./elements.js";
 import { capitalise, showGain } from "./gain.js";
 import { showSensors } from "./sensors.js";
 import { get } from "./server.js";
@@ -54,11 +54,7 @@ class Panel {
     setText(this.state, `${this.name}: ${device.condition}${heard === "now" ? "" : `, last seen ${heard}`}`);
     this.state.title = device.was_seen ? moment(device.heard_s) : "";
     this.sensors.replaceChildren(...showSensors(device));
-    const content = JSON.stringify({ ...device, sensors: null });
-    if (content !== this.content) {
-      this.content = content;
-      this.showContent(device);
-    }
+    if (isNew(this, { ...device, sensors: null })) this.showContent(device);
     if (performance.now() / 1000 - this.readAt > JOURNAL_S) this.readJournal();
   }
 
@@ -76,7 +72,7 @@ class Panel {
     this.readAt = performance.now() / 1000;
     const { found } = await get("notes", { name: this.name });
     if (found) showNotes(this.journal, found);
-    else if (!this.journal.dataset.content) setText(this.journal.firstChild, "The journal cannot be read now.");
+    else if (!this.journal.content) setText(this.journal.firstChild, "The journal cannot be read now.");
   }
 }
 
@@ -103,9 +99,7 @@ function facts(device) {
 
 /** The newest first, with a title for each day. */
 function showNotes(element, notes) {
-  const content = JSON.stringify(notes);
-  if (element.dataset.content === content) return;
-  element.dataset.content = content;
+  if (!isNew(element, notes)) return;
   const parts = [];
   let last = null;
   for (const note of [...notes].reverse()) {

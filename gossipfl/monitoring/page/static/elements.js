@@ -53,6 +53,13 @@ export function arrange(parent, children) {
   });
 }
 
+/** Whether an element or a view gets other data than the last time. Drawing only then keeps clicks and the focus. */
+export function isNew(owner, data) {
+  const before = owner.content;
+  owner.content = JSON.stringify(data);
+  return owner.content !== before;
+}
+
 /** Moves or replaces elements. The focused one keeps the focus, or leaves it to `heir` if it is gone. */
 export function keepFocus(change, heir = null) {
   const focused = document.activeElement;

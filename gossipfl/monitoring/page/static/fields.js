@@ -1,6 +1,6 @@
 // The fields in which the owner types readings and results.
 
-import { button, fold, html } from "./elements.js";
+import { button, fold, html, isNew } from "./elements.js";
 
 const DECIMAL = /^[-+]?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i;
 // In 1,500 the comma can also separate thousands.
@@ -62,9 +62,7 @@ export class Readings {
     if (rows > 1) sentences.push(`The model sees these readings in each of its ${rows} rows.`);
     this.hint.textContent = sentences.join(" ");
 
-    const content = JSON.stringify(inputs.map(({ name, kind, unit, values }) => [name, kind, unit, values]));
-    if (content !== this.content) this.rebuild(inputs);
-    this.content = content;
+    if (isNew(this, inputs.map(({ name, kind, unit, values }) => [name, kind, unit, values]))) this.rebuild(inputs);
     if (takes_new_readings && !inputs.length && !this.added.length) this.add();
   }
 

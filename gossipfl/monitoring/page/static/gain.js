@@ -1,6 +1,6 @@
 // What the cluster gains the chosen device: its error with the cluster and alone, as two bars.
 
-import { find, html } from "./elements.js";
+import { find, html, isNew } from "./elements.js";
 
 export function capitalise(text) {
   return text[0].toUpperCase() + text.slice(1);
@@ -15,10 +15,8 @@ export function headingOf({ outcome, estimate, summary }) {
 /** Shows the gain of a device, or with null hides it. */
 export function showGain(gain) {
   const section = find("gain");
-  const content = JSON.stringify(gain);
   section.hidden = gain === null;
-  if (gain === null || section.dataset.content === content) return;
-  section.dataset.content = content;
+  if (gain === null || !isNew(section, gain)) return;
   section.dataset.outcome = gain.outcome;
   section.replaceChildren(html("h3", {}, headingOf(gain)), ...bars(gain), html("p", { class: "quiet" }, `${capitalise(gain.sentence)}.`));
 }

@@ -1,6 +1,6 @@
 // The top of the page: what needs attention, or that all is well. The server writes the sentences.
 
-import { button, find, html, keepFocus, prose, setText } from "./elements.js";
+import { button, find, html, isNew, keepFocus, prose, setText } from "./elements.js";
 import { offers, post } from "./server.js";
 import { since } from "./words.js";
 
@@ -8,12 +8,9 @@ import { since } from "./words.js";
 const CONCERNS_MAX = 6;
 // Keeps the parts of a name such as attic-1 on one line.
 const JOINER = "\u2060";
-let shown = "";
 
 export function showHeadline(headline) {
-  const content = JSON.stringify(headline);
-  if (content === shown) return;
-  shown = content;
+  if (!isNew(find("summary"), headline)) return;
   const { concerns, well, wait, rest } = headline;
   const entries = concerns.map((concern, place) => entry(concern.is_urgent ? "urgent" : "warning", concern, place));
   const folded = concerns.slice(CONCERNS_MAX);

@@ -1,6 +1,6 @@
 // The form in which a person names a stretch of a machine, and the answers of the device.
 
-import { button, html, prose, setText } from "./elements.js";
+import { button, html, isNew, prose, setText } from "./elements.js";
 import { offers, post } from "./server.js";
 import { now } from "./words.js";
 
@@ -58,8 +58,7 @@ export class LabelForm {
     const typed = this.word.value === this.stretch?.word ? "" : this.word.value.trim().toLowerCase();
     const fitting = this.known.filter((word) => word !== NORMAL && word.toLowerCase().includes(typed));
     const words = [NORMAL, ...fitting.slice(0, WORDS_MAX)];
-    if (this.words.dataset.content === words.join("\n")) return;
-    this.words.dataset.content = words.join("\n");
+    if (!isNew(this.words, words)) return;
     this.words.replaceChildren(...words.map((word) => button(word === NORMAL ? "This was normal" : word, () => this.save(word), "word")));
   }
 

@@ -1,6 +1,6 @@
 // The newest lessons of the node's store, each with a button that withdraws it.
 
-import { button, fold, html } from "./elements.js";
+import { button, fold, html, isNew } from "./elements.js";
 import { instant, period } from "./words.js";
 
 // Further lessons are folded.
@@ -15,9 +15,7 @@ export class Lessons {
   }
 
   show({ lessons, count }) {
-    const content = JSON.stringify([lessons, count]);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, [lessons, count])) return;
     const isUnfolded = this.element.querySelector("details")?.open ?? false;
     this.element.hidden = !lessons.length;
     this.element.replaceChildren(

@@ -1,7 +1,7 @@
 // The list of all devices, the worst first.
 
 import { addressOf } from "./address.js";
-import { arrange, find, html, prose, setText } from "./elements.js";
+import { arrange, find, html, isNew, prose, setText } from "./elements.js";
 import { drawTrend } from "./trend.js";
 import { NONE, bytes, certificate, isCurrent, moment, percent, seen, traffic } from "./words.js";
 
@@ -86,10 +86,7 @@ class Row {
   }
 
   showTrend(values) {
-    const drawn = values.join();
-    if (drawn === this.drawn) return;
-    this.drawn = drawn;
-    this.trend.replaceChildren(drawTrend(values, 64, 20));
+    if (isNew(this.trend, values)) this.trend.replaceChildren(drawTrend(values, 64, 20));
   }
 }
 

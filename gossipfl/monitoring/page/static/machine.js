@@ -6,7 +6,7 @@ import { Cameras } from "./camera.js";
 import { Curves } from "./curves.js";
 import { dayStart, knownClasses } from "./day.js";
 import { Delivery } from "./delivery.js";
-import { button, find, html, prose, setText } from "./elements.js";
+import { button, find, html, isNew, prose, setText } from "./elements.js";
 import { Events, presentEvent } from "./events.js";
 import { LabelForm } from "./labels.js";
 import { drawHours, showAlarms, showAnswer, showFault, showPrediction, showSilences } from "./prediction.js";
@@ -96,9 +96,7 @@ class Panel {
     this.delivery.show(device);
     this.curves?.follow(device, this.event, stretch);
     const { predictions, alarms, silences, fault, problem, advice, page, condition } = device;
-    const content = JSON.stringify([predictions, alarms, silences, fault, device.answer, device.delivery, problem, advice, page, condition, knownClasses(), dayStart(device.reading_s)]);
-    if (content !== this.content) this.showContent(device);
-    this.content = content;
+    if (isNew(this, [predictions, alarms, silences, fault, device.answer, device.delivery, problem, advice, page, condition, knownClasses(), dayStart(device.reading_s)])) this.showContent(device);
   }
 
   showContent(device) {

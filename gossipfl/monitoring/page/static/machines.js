@@ -2,7 +2,7 @@
 
 import { addressOf } from "./address.js";
 import { colourOf, dayStart, isPast, knownClasses } from "./day.js";
-import { arrange, find, html } from "./elements.js";
+import { arrange, find, html, isNew } from "./elements.js";
 import { drawHours, isSilent, showAlarms, showAnswer, showFault, showPrediction, showSilences } from "./prediction.js";
 import { isCurrent, seen } from "./words.js";
 
@@ -63,10 +63,8 @@ function showLegend(machines, change) {
   const counts = new Map(knownClasses().map((label) => [label, 0]));
   for (const device of machines) for (const label of labelsOf(device)) counts.set(label, counts.get(label) + 1);
   if (!counts.get(only)) only = null;
-  const state = JSON.stringify([[...counts].map(([label, count]) => [label, count, colourOf(label)]), only]);
   const legend = find("classes");
-  if (legend.dataset.state === state) return;
-  legend.dataset.state = state;
+  if (!isNew(legend, [[...counts].map(([label, count]) => [label, count, colourOf(label)]), only])) return;
   const buttons = [...counts].map(([label, count]) => html(
     "button",
     {
@@ -103,9 +101,7 @@ class Row {
     else this.link.removeAttribute("aria-current");
     const { condition, predictions, alarms, silences, fault, reading_s } = device;
     const heard = condition === "silent" || !predictions.length ? seen(device) : "";
-    const content = JSON.stringify([isCurrent(device), predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()]);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, [isCurrent(device), predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;
     this.emphasiseChange([...labelsOf(device)].join("\n"));
     this.element.classList.toggle("alarmed", alarms.length + silences.length > 0);
     this.element.classList.toggle("silent", !isCurrent(device));

@@ -1,7 +1,7 @@
 // Draws the devices on one circle in the order of their names, and their links. A seed that they exchange with is in the centre.
 
 import { addressOf } from "./address.js";
-import { find, html, prose, setText, svg } from "./elements.js";
+import { find, html, isNew, prose, setText, svg } from "./elements.js";
 import { offers } from "./server.js";
 import { INVITE, byName, isCurrent, shorten } from "./words.js";
 
@@ -23,7 +23,6 @@ const LEVEL_MAX = 12;
 const LEVEL_ROOM = 28;
 const WATCH_PORT = "7480";
 const PROBLEMS = new Set(["silent", "troubled", "alone"]);
-let drawn = "";
 
 /** Draws devices and links, if anything has changed since the last call. */
 export function showMesh(devices, selected) {
@@ -33,9 +32,7 @@ export function showMesh(devices, selected) {
   setText(find("mesh-mode"), clients.length ? `${counted(clients.length, "device")} now exchange${clients.length === 1 ? "s" : ""} through a seed.` : "");
   const points = place(devices, centre);
   const links = findLinks(points);
-  const state = JSON.stringify([selected, centre, [...points].map(([name, { condition }]) => [name, condition]), links]);
-  if (state === drawn) return;
-  drawn = state;
+  if (!isNew(find("mesh"), [selected, centre, [...points].map(([name, { condition }]) => [name, condition]), links])) return;
   const count = `${counted(points.size, "device")}, ${counted(links.length, "link")}`;
   setText(find("mesh-count"), offers("curves") ? "This device and its neighbours" : count);
   find("mesh").hidden = !points.size;

@@ -3,7 +3,7 @@
 import { addressOf, deviceOf, readAddress } from "./address.js";
 import { setColours } from "./day.js";
 import { showDevice } from "./device.js";
-import { find, html, prose, setText } from "./elements.js";
+import { find, html, isNew, prose, setText } from "./elements.js";
 import { showExchanges } from "./exchanges.js";
 import { showHeadline, showLoss } from "./headline.js";
 import { focusRow, showList } from "./list.js";
@@ -179,9 +179,7 @@ function usualVersion(all) {
 function showConditions(all) {
   const counts = Object.keys(CONDITIONS).map((name) => [name, all.filter((each) => each.condition === name).length]);
   const present = counts.filter(([, count]) => count);
-  const state = JSON.stringify([present, only]);
-  if (find("conditions").dataset.state === state) return;
-  find("conditions").dataset.state = state;
+  if (!isNew(find("conditions"), [present, only])) return;
   const focused = document.activeElement?.dataset.filter;
   find("conditions").replaceChildren(...present.map(([name, count]) => html(
     "button",

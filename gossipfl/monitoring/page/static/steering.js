@@ -1,6 +1,6 @@
 // Changes to the cluster, where the server offers them. Each is explained and confirmed first.
 
-import { button, find, fold, html, keepFocus, setProse, setText } from "./elements.js";
+import { button, find, fold, html, isNew, keepFocus, setProse, setText } from "./elements.js";
 import { capitalise } from "./gain.js";
 import { offers, post } from "./server.js";
 import { byName, instant } from "./words.js";
@@ -42,9 +42,7 @@ export function showReleases(devices, { releases: steps, revocable }) {
   section.hidden = !canSteer && !steps.length && (devices.length === 1 || !groups.size);
   const lines = [...groups].map(([state, own]) => `${capitalise(state)}: ${nameAll(own)}`).sort().reverse();
   const history = steps.map(({ time_s, text }) => [instant(time_s), `${text}.`]).reverse();
-  const state = JSON.stringify([lines, history, revocable]);
-  if (section.dataset.state === state) return;
-  section.dataset.state = state;
+  if (!isNew(section, [lines, history, revocable])) return;
   const list = (items) => html("ul", {}, items.map(([time, text]) => html("li", {}, html("time", {}, time), " ", text)));
   keepFocus(() => section.replaceChildren(
     html("h2", {}, "Releases"),

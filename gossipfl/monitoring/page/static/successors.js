@@ -1,6 +1,6 @@
 // Asks whether a new sensor takes the place of one that has stopped. Only the device's own page does.
 
-import { button, html, setProse } from "./elements.js";
+import { button, html, isNew, setProse } from "./elements.js";
 import { post } from "./server.js";
 
 export class Successors {
@@ -13,9 +13,7 @@ export class Successors {
 
   /** The buttons stay while the questions do, so that no update swallows a click. */
   show(successions) {
-    const content = JSON.stringify(successions);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, successions)) return;
     this.questions.replaceChildren(...successions.map((each) => this.ask(each)));
     this.element.hidden = !successions.length && !this.said.textContent;
   }

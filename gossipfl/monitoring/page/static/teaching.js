@@ -1,7 +1,7 @@
 // The form in which the owner teaches a true result, and the node's receipt for it.
 
 import { rewordRefusal } from "./answer.js";
-import { button, html, prose } from "./elements.js";
+import { button, html, isNew, prose } from "./elements.js";
 import { findMistake, makeTextField, readFields } from "./fields.js";
 import { capitalise } from "./gain.js";
 import { writeValues } from "./lessons.js";
@@ -43,9 +43,7 @@ export class Teaching {
   }
 
   show({ targets, classes, has_classes, rows, has_log, takes_lessons, time_zone }) {
-    const content = JSON.stringify([targets, classes, has_classes, rows, has_log, takes_lessons, time_zone]);
-    if (content === this.content) return;
-    this.content = content;
+    if (!isNew(this, [targets, classes, has_classes, rows, has_log, takes_lessons, time_zone])) return;
 
     // A window of equal rows has never been measured, so it would be a false lesson.
     this.needsTime = rows > 1;

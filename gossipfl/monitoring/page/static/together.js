@@ -2,7 +2,7 @@
 
 import { addressOf } from "./address.js";
 import { redrawWith } from "./chart.js";
-import { arrange, find, html, keepFocus, prose, setText } from "./elements.js";
+import { arrange, find, html, isNew, keepFocus, prose, setText } from "./elements.js";
 import { get } from "./server.js";
 import { drawTimeline, writeError } from "./timeline.js";
 import { NONE, byName, isCurrent, percent } from "./words.js";
@@ -25,7 +25,6 @@ const rows = new Map();
 let learners = [];
 let listed = [];
 let timeline = null;
-let drawn = "";
 let pointed = "";
 let isReading = false;
 let isOutdated = false;
@@ -85,9 +84,7 @@ function colourOf(name) {
 
 function drawChart() {
   const width = find("errors").clientWidth;
-  const state = JSON.stringify([width, timeline, learners.length]);
-  if (!width || state === drawn) return;
-  drawn = state;
+  if (!width || !isNew(find("errors"), [width, timeline, learners.length])) return;
   const picture = drawTimeline(timeline, width, colourOf);
   picture.onpointerover = ({ target }) => point(target.closest(".curve")?.dataset.name ?? "");
   picture.onpointerleave = () => point("");
