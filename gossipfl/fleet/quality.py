@@ -1,5 +1,6 @@
 """What is known of the quality of the model that the devices of a cluster have in common."""
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -8,6 +9,7 @@ from attrs import evolve
 from gossipfl.fleet.view import DeviceView
 from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.tasks.live.predictions import reading
+from gossipfl.tasks.live.registry import maker_of
 
 # A class of which the model recognises a smaller share is worth a remark.
 WEAK_SHARE: Final = 0.5
@@ -46,16 +48,18 @@ def describe_score(device: DeviceView) -> tuple[str, str]:
 
 
 def _score(device: DeviceView) -> tuple[str, str]:
-    ahead = device.predictions[0].ahead if device.predictions else None
-    if ahead and ahead.beside_usual:
-        return f"{100 * ahead.beside_usual:.0f} %", "of the seasonal baseline's error"
+    for first in device.predictions[:1]:
+        if score := maker_of(first).score(first):
+            return score
     if device.accuracy is not None:
         return _accuracy(device.accuracy, device.validation_rows, device.others_accuracy)
-    if device.error is not None:
+    if device.error is not None and math.isfinite(device.error):
         naive = device.naive_error
         beside = f"; repeating the last value has ± {reading(naive)}" if naive else ""
         return f"± {reading(device.error)}", f"typical error{beside}"
-    return ("", "") if device.loss is None else (reading(device.loss), "loss")
+    if device.loss is not None and math.isfinite(device.loss):
+        return reading(device.loss), "loss"
+    return "", ""
 
 
 def _accuracy(own: float, rows: int | None, others: float | None) -> tuple[str, str]:

@@ -592,7 +592,7 @@ def show_device(device: Device, state: State, neighbours: Iterable[str]) -> Devi
         heard_s=device.heard_s,
         certificate_until_s=device.until_s,
         mode=None if vitals.exchanging is None else vitals.exchanging.name.lower(),
-        release=_release(vitals),
+        release=f"{vitals.release}, {vitals.release_phase}" if vitals.release else None,
         release_state=describe_held(device.releases),
         trend=tuple(device.trend.points),
         neighbours=tuple(sorted(neighbours)),
@@ -623,9 +623,3 @@ def _silences(vitals: Vitals) -> tuple[Silence, ...]:
     sources = {Trouble.NO_ROWS: Silent.ROWS, Trouble.NO_READINGS: Silent.SENSOR}
     found = (source for trouble, source in sources.items() if trouble in vitals.troubles)
     return tuple(Silence(source, vitals.silent_s) for source in found if vitals.silent_s)
-
-
-def _release(vitals: Vitals) -> str | None:
-    if not vitals.release:
-        return None
-    return f"{vitals.release}, {vitals.release_phase}"

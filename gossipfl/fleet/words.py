@@ -6,7 +6,9 @@ from contextvars import ContextVar
 from datetime import timedelta
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from gossipfl.common.listing import count_of
 from gossipfl.common.local_time import local_time
+from gossipfl.common.time_units import DAY_S
 from gossipfl.fleet.view import Alarm, AlarmRecord, EndedAlarm, LimitScale, Silence, Silent
 
 _ZONE = ContextVar[ZoneInfo | None]("zone", default=None)
@@ -87,6 +89,16 @@ def common_since(times_s: Sequence[float | None], now_s: float) -> str:
     found = {since(each, now_s) for each in times_s}
     text = found.pop()
     return f" since {text}" if text and not found else ""
+
+
+def time_left(until_s: float | None, now_s: float) -> str:
+    """Of a certificate. Empty for an unknown time."""
+    if until_s is None:
+        return ""
+    days = int((until_s - now_s) // DAY_S)
+    if days < 0:
+        return "expired"
+    return f"{days / 365:.0f} years" if days > 730 else count_of(days, "day")
 
 
 def name_sensors(column: str) -> str:

@@ -127,6 +127,20 @@ def test_revoked_devices_disappear(roster: Roster) -> None:
     assert [each.name for each in roster.view(NOW_S).devices] == ["attic"]
 
 
+def test_a_revoked_device_leaves_a_mark_in_place_of_its_curve(roster: Roster) -> None:
+    send(roster, SHED, WELL)
+    assert "shed" in roster.timeline.curves
+    roster.note_revoked(frozenset({2}), NOW_S + 60)
+    assert roster.timeline.marks[-1] == (NOW_S + 60, "revoked", "shed")
+    assert "shed" not in roster.timeline.curves
+
+
+def test_a_device_that_has_just_joined_is_not_said_to_have_failed(roster: Roster) -> None:
+    send(roster, ATTIC, evolve(WELL, neighbours=(SHED[:4],)))
+    assert "still trying to reach it" in show(roster, "shed", NOW_S + 5).problem
+    assert "may have failed" in show(roster, "shed", NOW_S + 60).advice
+
+
 def test_a_viewer_continues_after_a_restart(roster: Roster, log: Log) -> None:
     send(roster, ATTIC, WELL)
     roster.note_silent(ATTIC)

@@ -12,8 +12,7 @@ from rich.text import Text
 from gossipfl.cli.output.machine_list import draw_headline, draw_machines
 from gossipfl.cli.output.terminal import UncutTable, make_console
 from gossipfl.common.durations import describe_duration
-from gossipfl.common.listing import NAMES_MAX, count_of, first_names
-from gossipfl.common.time_units import DAY_S
+from gossipfl.common.listing import NAMES_MAX, first_names
 from gossipfl.fleet.folding import fold_devices
 from gossipfl.fleet.gain import describe_gain
 from gossipfl.fleet.quality import describe_score, remark_on
@@ -23,7 +22,7 @@ from gossipfl.fleet.view import (
     FleetView,
     by_device,
 )
-from gossipfl.fleet.words import day_and_hour
+from gossipfl.fleet.words import day_and_hour, time_left
 from gossipfl.monitoring.page.sentence import Headline, make_headline
 
 # Columns of a list that is not printed on a terminal, so that no cell is cut.
@@ -139,7 +138,6 @@ def describe_errors(errors: Sequence[float]) -> str:
 
 
 def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
-    until_s = device.certificate_until_s
     return (
         device.condition.value + ", alarms hidden" * device.hides_alarms,
         _seen(device, now_s),
@@ -148,7 +146,7 @@ def _cells(device: DeviceView, now_s: float) -> tuple[str, ...]:
         "" if device.rounds is None else f"{device.rounds:,}",
         device.release_state,
         device.version or "",
-        "" if until_s is None else _time_left(until_s - now_s),
+        time_left(device.certificate_until_s, now_s),
     )
 
 
@@ -162,11 +160,3 @@ def _seen(device: DeviceView, now_s: float) -> str:
     if device.is_current and passed_s < _REPORTED_S:
         return "now"
     return f"{describe_duration(passed_s)} ago"
-
-
-def _time_left(seconds: float) -> str:
-    """In the words of the page."""
-    days = int(seconds // DAY_S)
-    if days < 0:
-        return "expired"
-    return f"{days / 365:.0f} years" if days > 730 else count_of(days, "day")

@@ -18,8 +18,9 @@ from gossipfl.fleet.gain import (
     write_error,
 )
 from gossipfl.fleet.quality import describe_score
+from gossipfl.fleet.states import judge_certificate
 from gossipfl.fleet.view import DeviceView, FleetView
-from gossipfl.fleet.words import describe_alarm
+from gossipfl.fleet.words import describe_alarm, time_left
 from gossipfl.learning.quality import name_rows
 from gossipfl.learning.verdicts import Gain
 from gossipfl.monitoring.page.sentence import describe_faults, make_headline, needs_attention
@@ -85,6 +86,10 @@ class Feed:
 def _describe(device: DeviceView, now_s: float) -> dict[str, Any]:
     fields = attrs.asdict(device, value_serializer=_finite)
     fields["trend"] = [_brief(each) for each in device.trend[-TREND_MAX:] if math.isfinite(each)]
+    fields |= {"is_current": device.is_current, "is_silent": device.is_silent}
+    until_s = device.certificate_until_s
+    fields["certificate_left"] = time_left(until_s, now_s)
+    fields["is_certificate_due"] = bool(until_s and judge_certificate(until_s, now_s))
     fields["score"] = describe_score(device)
     for each, alarm in zip(fields["alarms"], device.alarms, strict=True):
         each["text"] = describe_alarm(alarm, now_s)

@@ -28,10 +28,6 @@ class _FleetGain:
     headline: tuple[str, ...]
     rest: str = ""
 
-    @property
-    def text(self) -> str:
-        return " ".join([*self.headline, self.rest]).rstrip()
-
 
 def judge_cluster(learners: Sequence[DeviceView], timeline: Timeline) -> _FleetGain:
     """The sentences at the top of the fleet's page: what the cluster has done for its devices.
@@ -177,7 +173,6 @@ def describe_timeline(view: FleetView, timeline: Timeline) -> dict[str, Any]:
     factor = 100 if measure == "share" else 1
     gain = judge_cluster(learners, timeline)
     return {
-        "verdict": gain.text,
         "headline": gain.headline,
         "rest": gain.rest,
         "has_target": timeline.has_target,

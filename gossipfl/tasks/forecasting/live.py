@@ -112,6 +112,11 @@ class Live(LiveTask):
         return ""
 
     @staticmethod
+    def score(prediction: Prediction) -> tuple[str, str] | None:
+        share = prediction.ahead and prediction.ahead.beside_usual
+        return (f"{100 * share:.0f} %", "of the seasonal baseline's error") if share else None
+
+    @staticmethod
     def status_lines(prediction: Prediction, rows: str) -> list[tuple[str, str]]:
         """How good the forecasts of the last weeks were, and what they lack."""
         ahead = prediction.ahead

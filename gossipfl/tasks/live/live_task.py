@@ -157,6 +157,11 @@ class LiveTask:
         return ""
 
     @staticmethod
+    def score(prediction: Prediction) -> tuple[str, str] | None:
+        """The model's quality and what it is a measure of, if the task has its own measure."""
+        return None
+
+    @staticmethod
     def heading(prediction: Prediction, *, is_alone: bool) -> str:
         """The name of the target, without which values and classes such as "1" mean nothing."""
         if is_alone and (prediction.is_unsure or (prediction.label or "")[:1].isalpha()):

@@ -8,8 +8,9 @@ from importlib.resources import files
 from typing import Any
 
 import trio
+from attrs import evolve
 
-from gossipfl.fleet.view import Condition
+from gossipfl.fleet.view import Alarm, Condition
 from gossipfl.monitoring.page.feed import Feed
 from gossipfl.monitoring.page.fleet_routes import UPDATE_S, FleetRoutes
 from gossipfl.monitoring.page.server import PageServer
@@ -137,6 +138,7 @@ def test_numbers_that_json_lacks_are_unknown() -> None:
     fleet = StandIn([make_device("attic", loss=nan, trend=(0.5, nan, 0.123456))])
     device = json.loads(Feed().encode(fleet.view()))["devices"][0]
     assert device["loss"] is None
+    assert "nan" not in device["score"]
     assert device["trend"] == [0.5, 0.1235]
 
 
@@ -181,6 +183,14 @@ async def test_without_steering_the_page_has_no_token() -> None:
         assert server.token not in (await ask(port)).text
         answer = await ask(port, "/revoke?name=attic", "POST", x_gossipfl_token=server.token)
         assert answer.status == 404
+
+
+def test_an_alarm_is_sent_again_with_its_day_after_midnight() -> None:
+    alarm = Alarm(rule="air > 8", since_s=NOW_S)
+    view, feed = StandIn([make_device("attic", alarms=(alarm,))]).view(), Feed()
+    for now_s, names_day in ((NOW_S, False), (NOW_S + 86_400, True)):
+        (device,) = json.loads(feed.encode(evolve(view, now_s=now_s)))["devices"]
+        assert device["alarms"][0]["text"].startswith("since yesterday ") == names_day
 
 
 def test_signs_of_life_are_rarely_sent_again() -> None:

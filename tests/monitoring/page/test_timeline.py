@@ -112,7 +112,6 @@ def test_the_headline_has_gains_and_losses_and_begins_with_most_devices(gains, h
     devices = [make_device(name, gain=gain) for name, gain in zip("abcd", gains, strict=False)]
     shown = describe_timeline(StandIn(devices).view(), Timeline())
     assert (" ".join(shown["headline"]), shown["rest"]) == (headline, rest)
-    assert shown["verdict"] == f"{headline} {rest}".strip()
 
 
 def test_the_history_moves_with_a_clock_that_is_set_back():
@@ -127,7 +126,7 @@ def test_the_history_moves_with_a_clock_that_is_set_back():
 
 def test_the_last_gain_of_a_silent_device_does_not_count():
     silent = make_device("pi", Condition.SILENT, gain=GAIN)
-    assert judge_cluster([silent], Timeline()).text.startswith("It is not known")
+    assert judge_cluster([silent], Timeline()).headline[0].startswith("It is not known")
 
 
 def test_a_long_curve_keeps_its_ends_and_the_gap_of_a_restart():

@@ -7,7 +7,7 @@ import { showSensors } from "./sensors.js";
 import { get } from "./server.js";
 import { deviceActions } from "./steering.js";
 import { drawTrend } from "./trend.js";
-import { NONE, ago, bytes, certificate, clock, day, isCurrent, moment, percent, seen } from "./words.js";
+import { NONE, ago, bytes, clock, day, moment, percent, seen } from "./words.js";
 
 // Seconds between two requests for the journal of the same device.
 const JOURNAL_S = 15;
@@ -16,7 +16,7 @@ let shown = null;
 /** Shows the device of a machine, or with null hides the fold. */
 export function showDevice(device) {
   find("details").hidden = device === null;
-  showGain(device && isCurrent(device) ? device.gain : null);
+  showGain(device && device.is_current ? device.gain : null);
   find("quick-layer").hidden = !device?.quick_layer;
   if (device?.quick_layer) setText(find("quick-layer"), `${capitalise(device.quick_layer)}.`);
   if (device === null) {
@@ -79,7 +79,6 @@ class Panel {
 /** What is known about the device, as pairs of a name and a text. */
 function facts(device) {
   const drift = device.drift === null ? null : percent(device.drift);
-  const certificateEnd = device.certificate_until_s === null ? null : certificate(device).text;
   return [
     ["Role", device.roles.join(", ")],
     ["Newest reading", device.reading_s === null ? null : ago(device.reading_s)],
@@ -93,7 +92,7 @@ function facts(device) {
     ["Free disk", device.disk_free_bytes === null ? null : bytes(device.disk_free_bytes)],
     ["Releases", device.release_state && capitalise(device.release_state)],
     ["Version", device.version],
-    ["Certificate lasts", certificateEnd],
+    ["Certificate lasts", device.certificate_left],
   ].filter(([, value]) => value !== null && value !== undefined && value !== "");
 }
 

@@ -1,7 +1,6 @@
 // Shows exchanges in the picture of the links. Devices report how many they have made, but not with which neighbour.
 
 import { find, setText, svg } from "./elements.js";
-import { isCurrent } from "./words.js";
 
 // Milliseconds for which an exchange is shown, as in together.css.
 const SHOWN_MS = 1800;
@@ -11,7 +10,7 @@ let counts = new Map();
 
 /** A dot runs to each device whose count has grown, along the links that it can have used. */
 export function showExchanges(devices) {
-  const current = devices.filter((device) => isCurrent(device) && device.exchanges !== null);
+  const current = devices.filter((device) => device.is_current && device.exchanges !== null);
   const active = current.filter(({ name, exchanges }) => exchanges > counts.get(name));
   counts = new Map(current.map(({ name, exchanges }) => [name, exchanges]));
   const total = devices.reduce((sum, { exchanges }) => sum + (exchanges ?? 0), 0);

@@ -3,7 +3,7 @@
 import { addressOf } from "./address.js";
 import { arrange, find, html, isNew, prose, setText } from "./elements.js";
 import { drawTrend } from "./trend.js";
-import { NONE, bytes, certificate, isCurrent, moment, percent, seen, traffic } from "./words.js";
+import { NONE, bytes, moment, percent, seen, traffic } from "./words.js";
 
 const rows = new Map();
 
@@ -60,7 +60,7 @@ class Row {
   show(device, isSelected, usual) {
     this.shown = [device, isSelected, usual];
     this.element.dataset.condition = device.condition;
-    this.element.classList.toggle("stale", !isCurrent(device));
+    this.element.classList.toggle("stale", !device.is_current);
     this.element.classList.toggle("selected", isSelected);
     if (isSelected) this.link.setAttribute("aria-current", "true");
     else this.link.removeAttribute("aria-current");
@@ -74,15 +74,14 @@ class Row {
     const [text, meaning] = device.score;
     setText(this.quality, text || NONE);
     this.quality.title = meaning;
-    setText(this.gain, isCurrent(device) ? device.gain?.sentence ?? "" : "");
+    setText(this.gain, device.is_current ? device.gain?.sentence ?? "" : "");
     this.showTrend(device.trend);
     setText(this.drift, device.drift === null ? NONE : percent(device.drift));
     setText(this.traffic, bytes(traffic(device)));
     setText(this.version, device.version ?? NONE);
     this.version.classList.toggle("unusual", device.version !== null && device.version !== usual);
-    const left = certificate(device);
-    setText(this.certificate, left.text);
-    this.certificate.classList.toggle("warning", left.warns);
+    setText(this.certificate, device.certificate_left || NONE);
+    this.certificate.classList.toggle("warning", device.is_certificate_due);
   }
 
   showTrend(values) {

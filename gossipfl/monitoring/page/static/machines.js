@@ -3,8 +3,8 @@
 import { addressOf } from "./address.js";
 import { colourOf, dayStart, isPast, knownClasses } from "./day.js";
 import { arrange, find, html, isNew } from "./elements.js";
-import { drawHours, isSilent, showAlarms, showAnswer, showFault, showPrediction, showSilences } from "./prediction.js";
-import { isCurrent, seen } from "./words.js";
+import { drawHours, showAlarms, showAnswer, showFault, showPrediction, showSilences } from "./prediction.js";
+import { seen } from "./words.js";
 
 // Predictions in the list. The view of a device has all of them.
 const SHOWN_MAX = 3;
@@ -42,7 +42,7 @@ export function showMachines(devices, selected, fits, change, isListed) {
 
 /** A day of old rows ends with the newest one. Hours are written only if they hold for all machines that answer. */
 function showAxis(drawn) {
-  const current = drawn.filter(isCurrent);
+  const current = drawn.filter((device) => device.is_current);
   const readings = (current.length ? current : drawn).map(({ reading_s }) => reading_s);
   const starts = new Set(readings.map((reading_s) => dayStart(reading_s)));
   const marks = starts.size > 1 ? [html("span", { class: "various" }, "each machine's last 24 hours of rows")]
@@ -83,7 +83,7 @@ function showLegend(machines, change) {
 
 /** The classes that a device is in now. With an alarm or a fault, it does not count as normal. */
 function labelsOf(device) {
-  const labels = new Set(isSilent(device) ? [] : device.predictions.map(({ label }) => label).filter((label) => label !== null));
+  const labels = new Set(device.is_silent ? [] : device.predictions.map(({ label }) => label).filter((label) => label !== null));
   if (device.alarms.length || device.fault) labels.delete("normal");
   return labels;
 }
@@ -101,10 +101,10 @@ class Row {
     else this.link.removeAttribute("aria-current");
     const { condition, predictions, alarms, silences, fault, reading_s } = device;
     const heard = condition === "silent" || !predictions.length ? seen(device) : "";
-    if (!isNew(this, [isCurrent(device), predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;
+    if (!isNew(this, [device.is_current, predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;
     this.emphasiseChange([...labelsOf(device)].join("\n"));
     this.element.classList.toggle("alarmed", alarms.length + silences.length > 0);
-    this.element.classList.toggle("silent", !isCurrent(device));
+    this.element.classList.toggle("silent", !device.is_current);
     this.says.replaceChildren(...[
       ...showAlarms(alarms),
       ...showSilences(silences),

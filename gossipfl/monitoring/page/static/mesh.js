@@ -3,7 +3,7 @@
 import { addressOf } from "./address.js";
 import { find, html, isNew, prose, setText, svg } from "./elements.js";
 import { offers } from "./server.js";
-import { INVITE, byName, isCurrent, shorten } from "./words.js";
+import { INVITE, byName, shorten } from "./words.js";
 
 // Pixels: of the circle, which grows with each device, and for a name outside it.
 const RADIUS_MIN = 56;
@@ -26,7 +26,7 @@ const PROBLEMS = new Set(["silent", "troubled", "alone"]);
 
 /** Draws devices and links, if anything has changed since the last call. */
 export function showMesh(devices, selected) {
-  const clients = devices.filter((device) => device.mode === "central" && isCurrent(device) && device.condition !== "serving");
+  const clients = devices.filter((device) => device.mode === "central" && device.is_current && device.condition !== "serving");
   const seeds = devices.filter(({ name, condition }) => condition === "serving" && clients.some(({ neighbours }) => neighbours.includes(name)));
   const centre = seeds.length === 1 && devices.length > 2 ? seeds[0].name : null;
   setText(find("mesh-mode"), clients.length ? `${counted(clients.length, "device")} now exchange${clients.length === 1 ? "s" : ""} through a seed.` : "");

@@ -2,7 +2,7 @@
 
 import { colourOf, drawDay, hours, isClass, isPast, rangeOf } from "./day.js";
 import { html, prose } from "./elements.js";
-import { isCurrent, keepUnits, percent, reading, since, withoutUnit } from "./words.js";
+import { keepUnits, percent, reading, since, withoutUnit } from "./words.js";
 
 /** A line in words for one of a device's predictions, with the last day beside it. */
 export function showPrediction(device, prediction) {
@@ -26,7 +26,7 @@ export function showPrediction(device, prediction) {
   const more = [
     prediction.is_increase && learnt === null && "increase per row",
     prediction.is_young && (learnt === null ? "still learning" : isCalm && "still unsure, reports only gross deviations"),
-    isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && !isSilent(device) && since_s && `since ${since(since_s)}`,
+    isPast(reading_s) ? since(reading_s).replace(/^(?!yesterday)/, "on ") : isTimed && !device.is_silent && since_s && `since ${since(since_s)}`,
     share !== null && `${percent(share)}${isUnsure ? "" : " sure"}`,
     range && `15-min averages ${range} ${unit}`.trim(),
     learnt !== null && learnt < 1 && (isLearning || !prediction.is_young) && `${isLearning ? "" : "still learning, "}${Math.floor(100 * learnt)} %`,
@@ -40,13 +40,13 @@ export function showPrediction(device, prediction) {
     : hasClasses ? label ?? "unknown"
     : measured(value, unit);
   return html(
-    "div", { class: `prediction${isPast(reading_s) ? " past" : ""}${isSilent(device) ? " stale" : ""}` },
+    "div", { class: `prediction${isPast(reading_s) ? " past" : ""}${device.is_silent ? " stale" : ""}` },
     html(
       "p", {},
       prediction.ahead || prediction.outlook ? html("span", { class: "target" }, "forecast") : null,
       isNamed ? html("span", { class: "target" }, unit ? withoutUnit(target) : target) : null,
-      isSilent(device) ? html("span", { class: "target" }, "last known") : null,
-      html("strong", { class: label === null || isOutranked || isSilent(device) ? null : `class ${colourOf(label)}` }, now),
+      device.is_silent ? html("span", { class: "target" }, "last known") : null,
+      html("strong", { class: label === null || isOutranked || device.is_silent ? null : `class ${colourOf(label)}` }, now),
       more.length ? html("span", { class: "more" }, listed(more)) : null,
       cause ? html("span", { class: "more cause" }, cause) : null,
       prediction.changes.map(({ text, since_s }) => html("span", { class: "changed-level" }, `${text} since ${since(since_s)}`)),
@@ -84,8 +84,8 @@ export function showFault(device) {
   if (!device.fault) return [];
   const { word, is_sure, since_s } = device.fault;
   return [html(
-    "p", { class: `fault${isSilent(device) ? " stale" : ""}` },
-    isSilent(device) ? "last known: " : null, is_sure ? null : "looks like ", html("strong", {}, word), " ",
+    "p", { class: `fault${device.is_silent ? " stale" : ""}` },
+    device.is_silent ? "last known: " : null, is_sure ? null : "looks like ", html("strong", {}, word), " ",
     html("span", { class: "more" }, `since ${since(since_s)}`),
   )];
 }
@@ -107,11 +107,6 @@ export function showSilences(silences) {
     source === "rows" && !column ? "no new rows" : `no readings of ${column.replace(/\.\*$/, "") || "a sensor"}`,
     why ? `: ${why}` : null,
   ));
-}
-
-/** Whether the device, its rows or a sensor is silent, so that the state of its machine is not known. */
-export function isSilent(device) {
-  return !isCurrent(device) || device.silences.length > 0;
 }
 
 /** The hours below or above the pictures of a day. */

@@ -5,7 +5,7 @@ import { redrawWith } from "./chart.js";
 import { arrange, find, html, isNew, keepFocus, prose, setText } from "./elements.js";
 import { get } from "./server.js";
 import { drawTimeline, writeError } from "./timeline.js";
-import { NONE, byName, isCurrent, percent } from "./words.js";
+import { NONE, byName, percent } from "./words.js";
 
 // Milliseconds between two requests, for each device. The curves of a large fleet are long, and change little.
 const PAUSE_MS = 50;
@@ -108,7 +108,7 @@ function drawTable() {
     if (!rows.has(name)) rows.set(name, makeRow(name));
     const row = rows.get(name);
     const [, together = null, alone = null] = newest.get(name) ?? [];
-    const result = !isCurrent(device) ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
+    const result = !device.is_current ? SILENT : timeline.tested_on ? compare(together, alone) : gain ?? UNKNOWN;
     const staysUnknown = timeline.has_ended && !timeline.tested_on && result.outcome === UNKNOWN.outcome;
     const reason = gain?.estimate ?? "not measured";
     const texts = [writeError(together, timeline.unit), writeError(alone, timeline.unit), describeLearnt(gain)];

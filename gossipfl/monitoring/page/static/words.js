@@ -6,7 +6,6 @@ const DAY_S = 24 * HOUR_S;
 export const NONE = "–";
 // Devices that answer report at least every 90 s.
 const REPORTED_S = 150;
-const CERTIFICATE_WARNING_DAYS = 14;
 const NAME_LENGTH = 12;
 export const INVITE = "To add a device, run `gossipfl cluster invite` where the cluster was made.";
 
@@ -82,16 +81,11 @@ function pastDay(time_s) {
   return now() - time_s < 6 * DAY_S ? WEEKDAY.format(time_s * 1000) : date(time_s);
 }
 
-/** Whether the device answers, as `DeviceView.is_current`. Otherwise its values are the last known ones. */
-export function isCurrent({ condition, problem }) {
-  return condition !== "silent" && !(condition === "waiting" && problem);
-}
-
 /** When the device was last seen, more exactly if it is missing. */
 export function seen(device) {
   const { heard_s, was_seen } = device;
   if (heard_s !== null && !was_seen) return "unknown";
-  if (heard_s !== null && !isCurrent(device)) return age(heard_s);
+  if (heard_s !== null && !device.is_current) return age(heard_s);
   if (heard_s !== null && now() - heard_s < REPORTED_S) return "now";
   return ago(heard_s);
 }
@@ -173,12 +167,4 @@ export function percent(share, digits = 0) {
 /** A value with three digits, as displays of sensors show it. Large numbers are whole. */
 export function reading(value) {
   return Math.abs(value) >= 100 || value === 0 ? value.toFixed(0) : String(value.toPrecision(3));
-}
-
-export function certificate(device) {
-  if (device.certificate_until_s === null) return { text: NONE, warns: false };
-  const days = Math.floor((device.certificate_until_s - now()) / DAY_S);
-  if (days < 0) return { text: "expired", warns: true };
-  const text = days > 730 ? `${Math.round(days / 365)} years` : `${days} day${days === 1 ? "" : "s"}`;
-  return { text, warns: days < CERTIFICATE_WARNING_DAYS };
 }
