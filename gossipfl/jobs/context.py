@@ -15,7 +15,7 @@ from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.cluster.protection import Protection
 from gossipfl.common.arrays import Float64Array
 from gossipfl.common.machine_names import kept_prefix
-from gossipfl.data.recipe import CATEGORIES_MAX
+from gossipfl.data.recipe import CATEGORIES_MAX, CLASS_ROWS_MIN
 from gossipfl.fleet.columns import ColumnProblem
 from gossipfl.fleet.join_wait import JoinWait
 from gossipfl.jobs.concerns import Concerns
@@ -37,6 +37,8 @@ if TYPE_CHECKING:
 
 # Name under which the store keeps alarms and the messages about them.
 ALARMS: Final = "alarms"
+# Seconds after its newest lesson within which the cluster should have added a class.
+ADDING_S: Final = 300.0
 
 # No class with one of these characters fits into a printed --categories.
 _UNLISTABLE: Final = re.compile(r"[,`\x00-\x1f]")
@@ -231,6 +233,17 @@ class JobContext(Context):
         """Whether the cluster adds the new classes and readings of lessons by itself."""
         grows = self.definitions is not None and self.definitions.grows
         return grows and self.agreement.protection.is_plain("texts")
+
+    @property
+    def awaited_classes(self) -> set[str]:
+        """The new classes that the owner is teaching on the page, unless they are overdue."""
+        recent_s = self.environment.wall_clock() - ADDING_S
+        return {
+            name
+            for each in self.job.sources.values()
+            for name, taught_s in each.taught.typed_unknown.items()
+            if self.adds_novelties and (each.unknown[name] < CLASS_ROWS_MIN or taught_s > recent_s)
+        }
 
     @property
     def class_command(self) -> str:

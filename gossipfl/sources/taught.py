@@ -65,10 +65,10 @@ class Taught:
         return +Counter(dict(self._counts))  # another thread can change it
 
     @property
-    def typed_unknown(self) -> set[str]:
-        """Those of `unknown` that a lesson from the page has."""
-        lacks = self._lacks.copy().items()  # another thread can change it
-        return {lack.label for (_, _, name), lack in lacks if name.startswith(OF_PAGE)}
+    def typed_unknown(self) -> dict[str, float]:
+        """Those of `unknown` that a lesson from the page has, with the Unix time of the newest."""
+        lacks = sorted(self._lacks.copy().items())  # another thread can change it
+        return {lack.label: time_s for (time_s, _, name), lack in lacks if name.startswith(OF_PAGE)}
 
     def note_dated(self, times: Mapping[float, float]) -> None:
         """times: the `lesson_time` of lessons, by the moments of their rows, where these differ."""

@@ -210,11 +210,17 @@ class TrainingRows:
             left, name, zone=zone, newest_share=newest_share, is_rotated=is_rotated
         )
 
-    def note_unknown(self, found: Counter[str], observer: Observer) -> None:
-        """Take new numbers for `unknown`, and report those that have about doubled."""
+    def note_unknown(
+        self, found: Counter[str], observer: Observer, awaited: Collection[str] = ()
+    ) -> None:
+        """Take new numbers for `unknown`, and report those that have about doubled.
+
+        awaited: see `JobContext.awaited_classes`. They are not reported.
+        """
         newest = dict(found.most_common(UNKNOWN_MAX))
         for label, rows in newest.items():
-            if rows.bit_length() > self.unknown.get(label, 0).bit_length():
+            has_doubled = rows.bit_length() > self.unknown.get(label, 0).bit_length()
+            if has_doubled and label not in awaited:
                 observer.emit("data.unknown_class", label=label, rows=rows, advice=UNKNOWN_ADVICE)
         self.unknown.clear()
         self.unknown.update(newest)

@@ -91,3 +91,9 @@ def test_the_silence_of_a_revoked_device_has_not_ended_and_needs_no_remedy(tmp_p
     lines = (json.dumps({"time_s": NOON_S, "peer": "m", "event": name}) + "\n" for name in names)
     (tmp_path / "events.jsonl").write_text("".join(lines))
     assert "12:00   m is silent.\n  12:00   m was excluded" in run("--state", str(tmp_path))
+
+
+def test_one_row_is_singular(tmp_path):
+    event = {"time_s": NOON_S, "event": "data.unknown_class", "label": "off", "rows": 1}
+    (tmp_path / "events.jsonl").write_text(json.dumps(event) + "\n")
+    assert "the class off, found in 1 row." in run("--state", str(tmp_path))

@@ -76,7 +76,7 @@ async def test_a_brief_peak_and_a_gap_stay_on_the_page_after_a_crash(tmp_path: P
             await see(tab, ".chart figcaption", "4.5 to 11.3 · newest: 4.5")
             assert await tab.run("document.documentElement.scrollWidth") <= 360
             assert "highest 11.3" in await ask(state, "status")
-            assert "air > 8, began at 9.4" in await ask(state, "journal")
+            assert "alarm “air > 8”, began at 9.4" in await ask(state, "journal")
             nursery.cancel_scope.cancel()
 
 

@@ -142,7 +142,8 @@ async def test_alarms_of_the_night_stay_until_somebody_has_seen_them(swarm, tmp_
                         await until(tab, "document.querySelectorAll('#events li').length === 2")
                         await see(tab, ".journal", ACROSS_MIDNIGHT)
                 journal = await fleet_journal()
-                assert journal.count("attic: air > 8") == journal.count("“air > 8” has ended") == 2
+                assert journal.count("attic: alarm “air > 8”") == 2
+                assert journal.count("“air > 8” has ended") == 2
                 assert ACROSS_MIDNIGHT in journal
 
                 await visit(tab, page)
@@ -190,4 +191,4 @@ async def test_an_alarm_outlasts_its_broker_and_is_logged_once(swarm, tmp_path):
                 assert "has ended" not in await fleet_journal()
                 await measure_until(4, "#device", "within the limit since")
                 journal = await fleet_journal()
-                assert (journal.count("room: air > 8"), journal.count("has ended")) == (2, 0)
+                assert (journal.count("room: alarm “air > 8"), journal.count("has ended")) == (2, 0)

@@ -1,6 +1,7 @@
 """An owner teaches a real node from nothing, with only its page in a real browser."""
 
 import json
+import re
 import threading
 from contextlib import asynccontextmanager
 
@@ -243,6 +244,61 @@ async def test_new_classes_and_readings_are_counted_down_and_leave_the_top_alone
         assert [name for name, _ in await tab.run(FIELDS)] == ["window", "air", "vibration"]
         assert [top for top in await tab.run("tops") if "clogged" in top or "class" in top] == []
         assert await tab.find_small_controls() == []
+
+
+async def test_times_added_readings_and_quick_classes_stay_as_the_owner_means_them(tmp_path):
+    port = free_port()
+    async with running(tmp_path, port, "state"), open_browser() as tab:
+        await tab.open(f"http://127.0.0.1:{port}/")
+        await tab.run(NOTE_TOPS)
+        await see(tab, "body", "the call “learn”")
+        await name_reading(tab, "wake", "6:15")
+        await teach(tab, "cold")
+        await tab.wait("!document.querySelector('.added')")
+        for hour in range(7, 18):
+            await teach(tab, "cold" if hour < 12 else "warm", wake=f"{hour}:45")
+        await see(tab, "#trial output", "warm")
+        await see(tab, ".curves", "6:15 to 17:45")
+        assert await read(tab, "#readings label") == "wake"
+        assert "must be a time as H:MM" in await teach(tab, "warm", wake="late")
+
+        await click(tab, "#readings > button")
+        await name_reading(tab, "noise", "3 dB")
+        await teach(tab, "cold", wake="8:00")
+        await tab.wait("!document.querySelector('.added')")
+        await click(tab, "#receipt button")
+        await see(tab, "#lessons h3", "12 stored")
+        assert await tab.run(FIELDS) == [["wake", "8:00"], ["noise", "3 dB"]]
+
+        for minute in range(10, 17):
+            await teach(tab, "stuffy", wake=f"23:{minute}")
+        await see(tab, ".journal", "definition 2")
+        await see(tab, "#trial output", "stuffy")
+        await tab.wait("[...document.querySelectorAll('.axis')].at(-1)?.textContent === 'wake'")
+        assert "does not know" not in await read(tab, ".journal")
+        assert [top for top in await tab.run("tops") if "class" in top] == []
+        await tab.open(f"http://127.0.0.1:{port}/?again")
+        await see(tab, "#trial-answer", "% sure")
+        assert re.fullmatch(r"\d+:\d\d", dict(await tab.run(FIELDS))["wake"])
+
+
+async def test_an_answer_has_no_signed_zero_and_announces_a_reading(tmp_path):
+    port = free_port()
+    reply = {"target": "state", "class": "ok", "probability": 0.7, "baseline": 0.5}
+    reply |= {"contributions": {"air": 0.2, "door": -0.001}, "missing": [], "outside": []}
+    reply |= {"ignored": ["noise", "serial"]}
+    async with running(tmp_path, port, "state"), open_browser() as tab:
+        await tab.open(f"http://127.0.0.1:{port}/")
+        address = "new URL('answer.js', document.querySelector('[type=module]').src)"
+        await tab.run(f"""void import({address}).then((module) => {{
+          window.answer = new module.Answer();
+          answer.show({json.dumps(reply)}, {{ new_readings: {{ noise: 0, serial: null }} }});
+        }})""")
+        await tab.wait("window.answer?.content")
+        assert (await tab.run("answer.element.textContent")).endswith(
+            "air+20 %door0 %The model does not use noise yet. It has enough lessons with it, "
+            "and will add it soon.The model does not use serial yet."
+        )
 
 
 async def test_undo_keeps_the_focus_and_can_be_repeated(tmp_path):

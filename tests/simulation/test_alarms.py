@@ -107,7 +107,7 @@ async def test_a_viewer_applies_an_alarm_to_all_devices(autojump_clock, tmp_path
             assert viewer.view().devices[0].name == second.name
             assert shown(viewer)[first.name].alarm_rules == ("right",)
             (note,) = (each for each in viewer.notes(second.name) if each.event == "alarm.began")
-            assert note.text.startswith(f"{second.name}: right, since ")
+            assert note.text.startswith(f"{second.name}: alarm “right”, since ")
             assert note.is_problem
 
 

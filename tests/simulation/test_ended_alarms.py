@@ -88,3 +88,21 @@ async def test_an_acknowledged_alarm_is_seen_and_a_rare_one_outlasts_frequent_on
         rare, *others = shown(viewer)["pi"].ended_alarms
         assert (rare.rule, rare.is_seen, len(others)) == ("air > 30", True, ENDED_MAX - 1)
         assert not any(each.is_seen for each in others)
+
+
+async def test_an_alarm_that_a_changed_limit_ends_stays_until_it_is_seen(
+    autojump_clock, tmp_path, monkeypatch
+):
+    room = Room(tmp_path, monkeypatch, {"show_predictions": True})
+    async with room.cluster.open():
+        await room.add(4, 1)
+        await room.add(20, 2)
+        await room.cluster.stop(room.pi)
+        room.pi.config = evolve(room.pi.config, alarm=["air > 25"])
+        room.cluster.start(room.pi)
+        viewer = room.cluster.watch()
+        await room.add(4, 2)
+        assert "Ended alarm at pi: air > 10 held" in describe_fleet(viewer.view())
+        await room.pi.agent.answers()["order"](payload="acknowledge")
+        await room.add(4, 2)
+        assert "Ended alarm" not in describe_fleet(viewer.view())

@@ -1,5 +1,6 @@
 """Sums up the events of each day in notes."""
 
+import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
@@ -116,7 +117,10 @@ class _Group:
         fields["machine_option"] = machine and f" --machine {shlex.quote(fields['machine'])}"
         advice = self.sentence.advice.format_map(fields)
         about = f"Task {fields['task']}: " if "task" in self.last else ""
-        text = _finish(self.sentence.text.format_map(fields))
+        text = self.sentence.text
+        if fields["rows"] == "1":
+            text = re.sub(r"(\{rows\}(?: new)? row)s", r"\1", text)
+        text = _finish(text.format_map(fields))
         if machine and "{machine}" not in self.sentence.text and not text.startswith(machine):
             about = f"{fields['machine']}: {about}"
         return Note(

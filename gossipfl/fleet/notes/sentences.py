@@ -192,8 +192,8 @@ SENTENCES: Final[dict[str, Sentence]] = {
         expected="--encoding sets another encoding",
     ),
     "data.unknown_class": _problem(
-        "The cluster does not know the class {label}, which {rows} rows have. "
-        "The shared model does not learn them.",
+        "The cluster does not know the class {label}, found in {rows} rows. "
+        "The shared model does not learn it.",
         "{advice}.",
         about=("label",),
     ),
@@ -424,7 +424,9 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "group.waits": _problem("{problem}", "{advice}", solved_by=("group.resumed", *_GROUPED)),
     "group.resumed": Sentence("Its group trains again."),
     "groups.refused": _problem("A release of groups was refused: {reason}."),
-    "alarm.began": _problem("{peer}: {rule}{course}.", about=_ALARM, solved_by=("alarm.ended",)),
+    "alarm.began": _problem(
+        "{peer}: alarm “{rule}”{course}.", about=_ALARM, solved_by=("alarm.ended",)
+    ),
     "alarm.quiet": _problem(
         "{peer}: “{rule}” held last, but no new rows arrive.",
         "Check the sensor, and the program that writes its rows.",

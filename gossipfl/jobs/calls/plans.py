@@ -69,6 +69,8 @@ def read_cell(value: object, lane: _Lane) -> Cell:
 
 def refuse_cell(lane: _Lane, advice: str = "") -> Refusal:
     wanted = {"category": "a short text", "flag": "true or false"}.get(lane.rule.kind, "a number")
+    if lane.unit == "s":
+        wanted = "a time as H:MM, a number of seconds"
     reason = f"must be {wanted}, or null if it is missing"
     return Refusal(f"readings.{lane.key}", f"{reason}. {advice}" if advice else reason, UNFIT)
 

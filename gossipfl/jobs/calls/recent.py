@@ -7,6 +7,7 @@ from itertools import islice
 from typing import Final
 
 from gossipfl.common.limits import SETTLED_ROWS
+from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.sparse import EMPTY_SHARE
 from gossipfl.data.preprocessing.labels import label_key, label_text
@@ -50,7 +51,7 @@ class RecentLessons:
         """A description with the readings and classes that were taught, and that the model lacks.
 
         `has_classes` is None until the first lesson decides it. `new_classes` and `new_readings`
-        have the lessons that each of these still needs, or 0 if lessons do not decide.
+        have the lessons that each of these still needs, or None if lessons do not decide.
         """
         taught = self._results[::-1]
         if has_model:  # programs also send readings that no model will use
@@ -69,24 +70,33 @@ class RecentLessons:
         further = _describe_further(taught, model["inputs"])
         new_readings = [each["name"] for each in further if adds_readings]
         return model | {
-            "inputs": [*model["inputs"], *further],
+            "inputs": [*map(self._as_taught, model["inputs"]), *further],
             "new_classes": self._count_down_classes(new_classes),
             "new_readings": {name: self._count_down_reading(name) for name in new_readings},
             "classes": [*by_key.values()],
             "has_classes": has_classes,
         }
 
+    def _as_taught(self, reading: Document) -> Document:
+        """The model has seconds for what was taught as "6:15". The form keeps that as a time."""
+        cells = (str(_cells(each).get(reading["name"])) for each in self._results)
+        times = (each for each in cells if each.count(":") == 1 and read_clock(each) is not None)
+        if reading.get("unit") != "s" or not any(times):
+            return reading
+        hours, minutes = divmod(round(reading["example"] / 60), 60)
+        return reading | {"kind": "time", "unit": "", "example": f"{hours}:{minutes:02}"}
+
     def _count_down_classes(self, names: Sequence[str]) -> dict[str, int]:
         labels = (each.values[0] for each in self._results)
         counts = Counter(label_key(_as_class(each)) for each in labels if each is not None)
         return {name: max(0, CLASS_ROWS_MIN - counts[label_key(name)]) for name in names}
 
-    def _count_down_reading(self, name: str) -> int:
+    def _count_down_reading(self, name: str) -> int | None:
         """Until the machine has settled, and the column is no longer a stray one."""
         present = sum(name in _cells(each) for each in self._results)
         needed = max(CLASS_ROWS_MIN, math.ceil((self.count - present) * (1 / EMPTY_SHARE - 1)))
         if needed > READ_MAX:  # older lessons are not counted
-            return 0
+            return None
         return max(0, SETTLED_ROWS - self.count, needed - present)
 
     def remark_on(self, name: str, *, has_classes: bool) -> str:

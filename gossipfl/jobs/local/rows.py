@@ -143,7 +143,8 @@ class LocalReader:
             await self.inputs.change_soon(relabel, name, is_brief=joined.is_one_lesson)
         if joined is not None and joined.waiting:
             assert rows.folder is not None
-            rows.note_unknown(rows.folder.unknown, self._context.observer)
+            awaited = self._context.awaited_classes
+            rows.note_unknown(rows.folder.unknown, self._context.observer, awaited)
             self.progress.stir()
         self._removed[name] = rows.readings.removed
 

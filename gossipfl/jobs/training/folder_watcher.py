@@ -179,7 +179,7 @@ class FolderWatcher:
             self._observer.emit("data.refused", file=name, reason=str(error))
             return
         unknown = dict(self._rows.unknown)
-        self._rows.note_unknown(self._folder.unknown, self._observer)
+        self._rows.note_unknown(self._folder.unknown, self._observer, self._context.awaited_classes)
         if unknown != self._rows.unknown:
             self._job_progress.stir()
         if arrived is None:

@@ -189,7 +189,8 @@ class LateResults:
                 if joined.parts or joined.additions:
                     await self._apply(joined)
         if joined.waiting or (self._rows.unknown and self._rows.unknown != self.source.unknown):
-            self._rows.note_unknown(self.source.unknown, self._context.observer)
+            awaited = self._context.awaited_classes
+            self._rows.note_unknown(self.source.unknown, self._context.observer, awaited)
             self._job_progress.stir()
         if joined.parts or joined.additions or joined.waiting:
             await self._on_stored()

@@ -70,7 +70,7 @@ class Reporter:
         )
         is_snoozed = any(subject in ("", change.rule) for subject, _ in delivery.snoozes)
         is_muted = is_snoozed or dispatcher.now().is_maintained(name, change.since_s)
-        is_seen = is_acknowledged or is_muted or change.cause in (UNRULED, REMOVED)
+        is_seen = is_acknowledged or is_muted or change.cause == REMOVED
         alarm = EndedAlarm(change.rule, round(change.since_s), round(change.until_s), is_seen)
         self.ended.add("" if self._title else name, alarm, self._context.alarm_audience)
 

@@ -2,7 +2,6 @@
 
 from typing import Final
 
-from gossipfl.data.recipe import CLASS_ROWS_MIN as ADDED_ROWS
 from gossipfl.fleet.groups import group_problem
 from gossipfl.fleet.view import Silent
 from gossipfl.fleet.vitals import Trouble
@@ -39,7 +38,7 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
         Trouble.DATA_LOST: progress.is_data_lost,
         Trouble.FILE_REFUSED: bool(progress.refused_files),
         Trouble.DISK: context.journal.is_refused or bool(context.store.refused),
-        Trouble.UNKNOWN_CLASS: _lacks_class(context),
+        Trouble.UNKNOWN_CLASS: bool(context.unknown_classes.keys() - context.awaited_classes),
         Trouble.ERROR_GROWN: progress.growth is not None,
         Trouble.USELESS: progress.trouble == USELESS or (has_rows and is_at_chance),
         Trouble.DEFINITION: bool(context.definitions and context.definitions.obstacle),
@@ -54,11 +53,3 @@ def find_troubles(context: JobContext, rounds: int) -> Trouble:
         if cause in found:
             found |= dict.fromkeys(effects, False)
     return Trouble(sum(trouble for trouble, applies in found.items() if applies))
-
-
-def _lacks_class(context: JobContext) -> bool:
-    """A class that the owner is teaching on the page is no problem until it is overdue."""
-    unknown = context.unknown_classes
-    source = context.job.source
-    typed = source.taught.typed_unknown if unknown and source and context.adds_novelties else ()
-    return any(name not in typed or rows > ADDED_ROWS for name, rows in unknown.items())

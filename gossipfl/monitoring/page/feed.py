@@ -65,6 +65,7 @@ class Feed:
             "problems": sum(needs_attention(each) for each in view.devices),
             "colours": choose_colours(view),
             "unshown": view.unshown,
+            "withholding": view.withholding,
             "notice": view.notice,
             "privacy": view.privacy,
             "words": view.words,

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.addresses import Files
+from gossipfl.common.listing import count_of
 from gossipfl.config import NodeConfig
 from gossipfl.data.dataset import check_trainable
 from gossipfl.data.known_format import doubts
@@ -90,7 +91,7 @@ def _read(source: Source, manifest: Manifest) -> Iterator[Finding]:
     for each in map(describe_stuck, Stuck().compare(Reference(stuck=source.runs.spans()))):
         yield Finding("data", "warning", each.problem.rstrip("."), each.advice.rstrip("."))
     for label, count in source.unknown.items():
-        text = f"the cluster does not know the class {label!r}, which {count:,} rows have"
+        text = f"the cluster does not know the class {label!r}, found in {count_of(count, 'row')}"
         yield Finding("data", "warning", text, UNKNOWN_ADVICE)
     if rows and has_labels:
         yield Finding("data", "ok", f"{rows:,} rows in {data} can be used")

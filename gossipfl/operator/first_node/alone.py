@@ -63,7 +63,7 @@ PAUSE_ROWS: Final = 30
 # model would learn that fault.
 WIDENS_S: Final = 2 * DAY_S
 RECORDS: Final = "It records, and begins to learn when it has enough rows."
-AWAITS_LESSONS: Final = "It waits for the first lessons, from its page or the call `learn`."
+AWAITS_LESSONS: Final = "It waits for the first lessons, from its page or the call “learn”."
 TASK: Final = "task"  # among the decisions
 
 

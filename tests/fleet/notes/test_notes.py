@@ -118,7 +118,7 @@ def test_repeated_events_of_a_day_become_one_note_at_the_time_of_the_last():
     assert [(note.day, note.text, note.times) for note in notes] == [
         ("day 0", "attic joined.", 1),
         ("day 0", "Read 1,005 new rows.", 2),
-        ("day 1", "Read 1 new rows.", 1),
+        ("day 1", "Read 1 new row.", 1),
     ]
     assert (notes[1].first_s, notes[1].last_s) == (10, 30)
 

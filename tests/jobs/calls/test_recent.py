@@ -46,6 +46,14 @@ def test_beside_a_model_only_lessons_of_the_page_add_readings_and_classes(tmp_pa
     assert form["classes"] == ["cold", "new"]
 
 
+def test_seconds_that_were_taught_as_a_time_are_offered_as_one(tmp_path):
+    recent, _ = read_recent(tmp_path, [("1", {"wake": "6:15", "lap": 80.0}, "cold")])
+    lap, wake = ({"name": name, "unit": "s", "example": 48580.0} for name in ("lap", "wake"))
+    model = {"inputs": [lap, wake], "classes": ["cold"]}
+    form = recent.complete(model, has_model=True, adds_readings=True)
+    assert form["inputs"] == [lap, {"name": "wake", "kind": "time", "unit": "", "example": "13:30"}]
+
+
 @pytest.mark.parametrize(
     "key", [None, "1", [1, 2], [1, 2, 3], ["1", 2, ""], [10**400, 1, ""], [1, float("nan"), ""]]
 )

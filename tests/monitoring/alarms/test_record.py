@@ -128,7 +128,7 @@ async def test_the_journal_names_no_extreme_of_an_alarm_that_lasts(node, autojum
         for value, seconds in ((12.0, 6), (9.0, 30), (15.0, 4)):
             await send(node, value, seconds)
     (began,) = write_notes(node.named("alarm.began"), lambda _: "")
-    assert began.text == "attic: air > 8 for 20 s, began at 9 °C."
+    assert began.text == "attic: alarm “air > 8 for 20 s”, began at 9 °C."
 
 
 async def test_a_duration_is_raised_by_the_reading_that_completes_it(node, autojump_clock):
@@ -229,9 +229,9 @@ async def test_the_journal_has_the_start_and_end_of_each_alarm_with_its_record(
             await send(node, 6.1, 310)
     events = sorted(node.named("alarm.began", "alarm.ended"), key=lambda each: each["time_s"])
     first, _, began, ended = write_notes(events, lambda _: "")
-    assert began.text == "attic: air > 8, began at 9.4 °C."
+    assert began.text == "attic: alarm “air > 8”, began at 9.4 °C."
     assert ended.text.startswith("attic: “air > 8” has ended. It held from ")
-    assert first.text == "attic: air > 8, began at 12 °C."
+    assert first.text == "attic: alarm “air > 8”, began at 12 °C."
 
 
 def test_viewers_get_the_times_of_a_record_and_no_reading():

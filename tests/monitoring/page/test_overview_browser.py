@@ -165,6 +165,16 @@ async def showing_fleet(fleet: StandIn):
         assert tab.complaints == []
 
 
+async def test_a_device_that_hides_its_predictions_is_listed_so(monkeypatch) -> None:
+    fleet = StandIn([evolve(make_device(name), device=name) for name in ("attic", "bath")])
+    view = fleet.view
+    monkeypatch.setattr(fleet, "view", lambda: evolve(view(), withholding=("bath",)))
+    async with showing_fleet(fleet) as tab:
+        await tab.wait("document.querySelector('.says')")
+        says = await tab.run("[...document.querySelectorAll('.says')].map((x) => x.textContent)")
+        assert says == ["no prediction", "predictions hidden"]
+
+
 async def test_a_filter_ends_with_its_last_device_and_wide_names_stay_in_the_picture() -> None:
     devices = [make_device(f"WWWWWWWWWWW{letter}") for letter in "ABMW"]
     fleet = StandIn(devices)

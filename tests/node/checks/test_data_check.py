@@ -48,7 +48,7 @@ def test_an_unknown_class_is_named(home: Home, tmp_path: Path) -> None:
     data.write_text("a,b,state\n" + ROWS + "9,9,clogged\n" * 3)
     unknown, usable = found(home, data)
     assert (unknown.verdict, usable.verdict) == ("warning", "ok")
-    assert "'clogged', which 3 rows have" in unknown.text
+    assert "'clogged', found in 3 rows" in unknown.text
     assert len(found(home, data, FileFormat(labels=(("clogged", ""),)))) == 1
 
 

@@ -7,6 +7,7 @@ import { isPassing } from "./server.js";
 const NUMBER = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 });
 // A smaller part of a probability is shown as 0 %.
 const SHARE_MIN = 0.005;
+const SOON = " It has enough lessons with it, and will add it soon.";
 // The parts of refusals that are written for programs, and the same for the form.
 const REWORDINGS = [
   [/^readings(\.|: )/, ""],
@@ -33,7 +34,7 @@ export class Answer {
     const doubts = [
       ...reply.missing.map((name) => `${name} is missing, so the answer is less sure.`),
       ...reply.outside.map((name) => `${name} is unlike all that the cluster has met.`),
-      ...(reply.ignored ?? []).map((name) => `The model does not use ${name} yet.${countDown(new_readings[name])}`),
+      ...(reply.ignored ?? []).map((name) => `The model does not use ${name} yet.${new_readings[name] === 0 ? SOON : countDown(new_readings[name])}`),
       ...Object.entries(new_classes).map(([name, missing]) => `The model does not know the class ${name} yet.${countDown(missing)}`),
       ...reply.warnings ?? [],
     ];
@@ -77,12 +78,13 @@ function describe(answer) {
   const lowered = isClass ? reasons.reduce((sum, [, size]) => sum + size, answer.baseline) - answer.probability : 0;
   if (lowered >= SHARE_MIN) reasons.push(["missing or unusual inputs", -lowered]);
   reasons.sort((a, b) => Math.abs(b[1]) - Math.abs(a[1]));
+  const signOf = (size) => (write(Math.abs(size)) === write(0) ? "" : size < 0 ? "−" : "+");
   const largest = Math.max(...reasons.map(([, size]) => Math.abs(size))) || 1;
   return [
     ...head,
     html("p", { class: "quiet" }, `Usually ${write(answer.baseline)}. The readings change that by:`),
     ...fold(reasons.map(([name, size]) => html("li", {},
-      html("span", {}, name), makeBar(size / largest), html("span", {}, `${size < 0 ? "−" : "+"}${write(Math.abs(size))}`))), "reasons", (part) => html("ul", {}, part)),
+      html("span", {}, name), makeBar(size / largest), html("span", {}, `${signOf(size)}${write(Math.abs(size))}`))), "reasons", (part) => html("ul", {}, part)),
   ];
 }
 

@@ -1,6 +1,6 @@
 // Round values and times for the axes of curves.
 
-import { clock, date } from "./words.js";
+import { clock, date, hoursAndMinutes } from "./words.js";
 
 const DAY_S = 86_400;
 const STEPS_S = [10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200];
@@ -49,6 +49,12 @@ export function valueScale(least, most) {
     ticks.push([count * step, step >= 1e4 ? COMPACT.format(count * step) : (count * step).toFixed(digits)]);
   }
   return { low, high, ticks, digits: step >= 50 ? 0 : digits + 1 };
+}
+
+/** The same for seconds that are written as "6:15". */
+export function hourScale(least_s, most_s) {
+  const { low, high, ticks } = valueScale(least_s / 3600, most_s / 3600);
+  return { low: 3600 * low, high: 3600 * high, ticks: ticks.map(([hours]) => [3600 * hours, hoursAndMinutes(3600 * hours)]) };
 }
 
 /** Pixels for the texts of a scale, and their distance from the curves. */

@@ -1,8 +1,8 @@
 // Draws one column over time: its curve, the expected range, axes, and stretches behind it.
 
-import { valueScale, withoutWild } from "./axes.js";
+import { hourScale, valueScale, withoutWild } from "./axes.js";
 import { html, setText } from "./elements.js";
-import { percent } from "./words.js";
+import { hoursAndMinutes, percent, taughtTimes } from "./words.js";
 
 // Pixels for the values at the left, as --gutter in curves.css, and for the times below.
 export const GUTTER = 44;
@@ -36,8 +36,10 @@ export class Chart {
   }
 
   set(column, grid, limits = []) {
-    const { name, unit, kind, mean, min = mean, max = mean } = column;
-    [this.column, this.grid] = [{ ...column, min, max }, grid];
+    const { name, kind, mean, min = mean, max = mean } = column;
+    this.isTime = column.unit === "s" && taughtTimes.has(name);
+    const unit = this.isTime ? "" : column.unit;
+    [this.column, this.grid] = [{ ...column, unit, min, max }, grid];
     this.isMerged = "min" in column;
     // A mode or a stage has further values. Once seen, they count also where the view has only 0 and 1.
     this.hasStages ||= min.some((each) => each < 0) || max.some((each) => each > 1);
@@ -66,7 +68,7 @@ export class Chart {
     // The extreme of an alarm is what the owner looks for, however far it is from the other readings.
     this.extremes = this.limits.flatMap(({ records }) => records).filter((record) => record?.extreme_s && isSeen([record.extreme_s, record.extreme_s]));
     all.push(...this.extremes.map(({ extreme }) => extreme));
-    this.scale = this.isSwitch ? SWITCH : kind === "angle" ? COMPASS : valueScale(Math.min(...all), Math.max(...all));
+    this.scale = this.isSwitch ? SWITCH : kind === "angle" ? COMPASS : (this.isTime ? hourScale : valueScale)(Math.min(...all), Math.max(...all));
     this.isEmpty = !values.length;
     this.hasWild = !this.isSwitch && values.some((each) => each < this.scale.low || each > this.scale.high);
     this.isConstant = !this.isEmpty && values.every((each) => each === values[0] && !(this.isSwitch && each % 1));
@@ -122,6 +124,7 @@ export class Chart {
 
   /** With the digits of the scale, or with more if rounding would reach or cross a limit. */
   number(value) {
+    if (this.isTime) return hoursAndMinutes(value);
     const exact = Number(value.toPrecision(DIGITS_MAX));
     const keepsSides = (rounded) => this.limits.every((limit) => Math.sign(rounded - limit.value) === Math.sign(exact - limit.value));
     let digits = this.scale.digits;

@@ -1,6 +1,7 @@
 // The fields in which the owner types readings and results.
 
 import { button, fold, html, isNew } from "./elements.js";
+import { taughtTimes } from "./words.js";
 
 const DECIMAL = /^[-+]?(\d+[.,]?\d*|[.,]\d+)(e[-+]?\d+)?$/i;
 // In 1,500 the comma can also separate thousands.
@@ -57,6 +58,7 @@ export class Readings {
   /** What the owner has typed stays when the node's readings change. */
   show({ inputs, rows, takes_new_readings, lessons }) {
     this.newest = new Map(lessons[0]?.readings);
+    for (const { name, kind } of inputs) if (kind === "time") taughtTimes.add(name);
     this.adder.hidden = !takes_new_readings;
     const sentences = [inputs.length ? "An empty reading counts as missing." : "Name what you measure, and type its present value."];
     if (rows > 1) sentences.push(`The model sees these readings in each of its ${rows} rows.`);
@@ -76,6 +78,9 @@ export class Readings {
     const sorted = inputs.toSorted((first, second) => placeOf(first) - placeOf(second) || second.importance - first.importance);
     // Only a blank form gets the model's examples. Beside typed readings, an empty one means that it is missing.
     const isBlank = this.fields().every(({ value }) => !value);
+    // Undo can take away the only lesson with a reading.
+    const dropped = this.known.filter((field) => field.value && !this.adder.hidden && !inputs.some(({ name }) => name === field.name));
+    for (const field of dropped) this.add(field);
     this.known = sorted.map((input) => this.makeField(input, isBlank ? null : former.get(input.name)));
     const labels = sorted.map((input, place) => html("label", {}, titleOf(input), this.known[place]));
     this.list.replaceChildren(...fold(labels, "inputs", (part) => html("div", { class: "fields" }, part)));
@@ -111,9 +116,8 @@ export class Readings {
   }
 
   /** Returns the field for the name of the new reading. */
-  add() {
-    const value = makeTextField("", "text");
-    const name = makeTextField(null, "word");
+  add(value = makeTextField("", "text")) {
+    const name = makeTextField(null, "word", value.name);
     name.placeholder = "such as air";
     name.addEventListener("input", () => { value.name = name.value.trim(); });
     const row = html("div", { class: "fields added" }, html("label", {}, "name of the reading", name), html("label", {}, "its value", value));

@@ -17,9 +17,9 @@ let only = null;
  * Shows what the models of these devices say. If none says anything, the list is hidden, and the result is false.
  *
  * fits: whether a device is searched for.  change: is called after another class was selected.
- * isListed: false for a folded device. A selected class shows those too.
+ * isListed: false for a folded device. A selected class shows those too.  withholding: the devices that hide predictions.
  */
-export function showMachines(devices, selected, fits, change, isListed) {
+export function showMachines(devices, selected, fits, change, isListed, withholding = []) {
   const machines = devices.filter(({ condition }) => condition !== "serving");
   const isEmpty = machines.every(({ predictions, alarms, fault, device }) => !predictions.length && !alarms.length && !fault && !device);
   find("machines").hidden = isEmpty;
@@ -34,7 +34,7 @@ export function showMachines(devices, selected, fits, change, isListed) {
   arrange(find("machine-rows"), fitting.map((device) => {
     if (!rows.has(device.name)) rows.set(device.name, new Row(device.name));
     const row = rows.get(device.name);
-    row.show(device, device.name === selected);
+    row.show(device, device.name === selected, withholding.includes(device.device || device.name));
     return row.element;
   }));
   return true;
@@ -95,13 +95,13 @@ class Row {
     this.element = html("li", {}, this.link, this.says);
   }
 
-  show(device, isSelected) {
+  show(device, isSelected, isHidden) {
     this.element.classList.toggle("selected", isSelected);
     if (isSelected) this.link.setAttribute("aria-current", "true");
     else this.link.removeAttribute("aria-current");
     const { condition, predictions, alarms, silences, fault, reading_s } = device;
     const heard = condition === "silent" || !predictions.length ? seen(device) : "";
-    if (!isNew(this, [device.is_current, predictions, alarms, silences, fault, device.answer, device.hides_alarms, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;
+    if (!isNew(this, [device.is_current, predictions, alarms, silences, fault, device.answer, device.hides_alarms, isHidden, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;
     this.emphasiseChange([...labelsOf(device)].join("\n"));
     this.element.classList.toggle("alarmed", alarms.length + silences.length > 0);
     this.element.classList.toggle("silent", !device.is_current);
@@ -114,7 +114,7 @@ class Row {
       ...predictions.slice(0, SHOWN_MAX).map((each) => showPrediction(device, each)),
       predictions.length > SHOWN_MAX ? html("p", { class: "more" }, `and ${predictions.length - SHOWN_MAX} more`) : null,
       condition !== "silent" && !predictions.length
-        ? html("p", { class: "more" }, heard === "never" ? "not seen yet" : device.hides_alarms ? "alarms hidden" : "no prediction") : null,
+        ? html("p", { class: "more" }, heard === "never" ? "not seen yet" : device.hides_alarms ? "alarms hidden" : isHidden ? "predictions hidden" : "no prediction") : null,
     ].filter((part) => part));
   }
 

@@ -105,7 +105,7 @@ function show(isLater = false) {
   document.body.classList.toggle("has-device", chosen !== null);
   document.body.classList.toggle("has-alarm", all.some(({ alarms, fault }) => alarms.length || fault));
   showConditions(members);
-  const hasMachines = showMachines(all, chosen?.name, isFound, show, isListed);
+  const hasMachines = showMachines(all, chosen?.name, isFound, show, isListed, newest?.withholding);
   showFolding();
   showList(fitting, member, usualVersion(members), isLater);
   find("nothing").hidden = fitting.length > 0;

@@ -1,8 +1,8 @@
 // The device's answer over its most telling input: with the cluster, alone, and the range of its own rows.
 
-import { gutterOf, gutterOfNames, valueScale, withoutWild } from "./axes.js";
+import { gutterOf, gutterOfNames, hourScale, valueScale, withoutWild } from "./axes.js";
 import { html, svg } from "./elements.js";
-import { shorten } from "./words.js";
+import { shorten, taughtTimes } from "./words.js";
 
 // Pixels of the picture, and around its curves.
 const [HEIGHT_MIN, HEIGHT_MAX] = [250, 380];
@@ -44,7 +44,8 @@ function plot(profile, width) {
     return svg("path", { class: name, d: steps.join("") });
   };
   const dots = own_rows.filter(([, answer]) => y(answer) >= TOP && y(answer) <= bottom).map(([reading, answer]) => `M${spot(reading, answer)}h0`);
-  const ticks = valueScale(first, last).ticks.filter(([reading]) => reading >= first && reading <= last);
+  const isTime = input.unit === "s" && taughtTimes.has(input.name);
+  const ticks = (isTime ? hourScale : valueScale)(first, last).ticks.filter(([reading]) => reading >= first && reading <= last);
   const isCrowded = ticks.reduce((sum, [, text]) => sum + LETTER * (text.length + 2), 0) > right - left;
   return svg(
     "svg", { class: "plot", viewBox: `0 0 ${width} ${height}`, height, role: "img", "aria-label": sentence },
@@ -58,7 +59,7 @@ function plot(profile, width) {
       return svg("text", { x: middle, y: bottom + 15, "text-anchor": "middle" }, text.replace(/^-/, "−"));
     }),
     svg("text", { class: "axis", x: 0, y: 11 }, titleOf(target, width)),
-    svg("text", { class: "axis", x: (left + right) / 2, y: height - 4, "text-anchor": "middle" }, titleOf(input, right - left)),
+    svg("text", { class: "axis", x: (left + right) / 2, y: height - 4, "text-anchor": "middle" }, titleOf(isTime ? { name: input.name } : input, right - left)),
     svg("path", { class: "rows", d: dots.join("") }),
     alone && line("alone", alone, APART),
     line("together", together, -APART),

@@ -26,6 +26,9 @@ const UNIT = /\s*[[(][^\])]*[\])]$/;
 // The difference of the server's clock from this one's.
 let ahead_s = 0;
 
+// The names of the readings that the owner teaches as "6:15", and that the model has in seconds.
+export const taughtTimes = new Set();
+
 export const byName = new Intl.Collator("en", { numeric: true }).compare;
 
 export function setClock(now_s) {
@@ -118,6 +121,12 @@ export function period(since_s, until_s) {
   if (until_s - since_s < 1) return instant(since_s, hasSeconds);
   const isOneDay = until_s - since_s < DAY_S && date(since_s) === date(until_s);
   return `${instant(since_s, hasSeconds)} – ${(isOneDay ? clock : instant)(until_s, hasSeconds)}`;
+}
+
+/** Such as "6:15" for the seconds since midnight. */
+export function hoursAndMinutes(length_s) {
+  const minutes = Math.round(length_s / MINUTE_S);
+  return `${Math.floor(minutes / 60)}:${String(minutes % 60).padStart(2, "0")}`;
 }
 
 export function duration(length_s) {
