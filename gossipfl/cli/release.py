@@ -19,6 +19,7 @@ from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_node, ask_viewer, watch_state
 from gossipfl.cluster.groups import USUAL_SIZE, Groups
 from gossipfl.cluster.releases.publishing import Plan
+from gossipfl.common.listing import count_of
 from gossipfl.common.paths import expand
 from gossipfl.errors import ConfigError, StateError
 from gossipfl.fleet.status import NodeStatus, ReleaseStatus
@@ -103,7 +104,7 @@ def parse_stages(text: str) -> tuple[float, ...]:
     default=0.02,
     show_default=True,
     help="Loss of accuracy, 0 to 1, above which a device reports that the release is worse. "
-    "For models that predict values: relative increase of the loss.",
+    "For models that predict values: relative increase of the loss. 1 accepts any model.",
 )
 @click.option(
     "--quorum",
@@ -159,7 +160,7 @@ def publish(
     newest = operator.newest_release(subject)
     assert newest is not None
     what = "settings release" if settings else "release"
-    click.echo(f"{what.capitalize()} {newest.number} in {len(newest.stages)} stages")
+    click.echo(f"{what.capitalize()} {newest.number} in {count_of(len(newest.stages), "stage")}")
     if len(operator.manifests) > 1:
         click.echo(f"It concerns only the cluster's first task, {operator.manifest.task_name}.")
     _send(operator, flags, subject, file, output, via)

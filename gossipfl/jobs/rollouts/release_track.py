@@ -167,6 +167,7 @@ class Track[T]:
         if rollout.release is None:
             return None
         reports = sorted(rollout.reports, key=lambda each: each.name)
+        last_stage = max((each.finding.stage for each in reports), default=0)
         return HeldRelease(
             number=rollout.number,
             phase=rollout.phase,
@@ -175,7 +176,7 @@ class Track[T]:
             adopted=rollout.adopted,
             accepting=tuple(each.name for each in reports if not each.finding.worse),
             refusing=tuple(each.name for each in reports if each.finding.worse),
-            effect=self._describe_effect(reports),
+            effect=self._describe_effect(rollout.reports.of_stage(last_stage)),
         )
 
     def _median_change(self, reports: Iterable[Report]) -> float | None:
@@ -214,14 +215,15 @@ class Track[T]:
         assert rollout.release is not None
         stage = rollout.release.stages[number]
         reports = rollout.reports.of_stage(number)
+        worse = sorted(each.name for each in reports if each.finding.worse)
         return StageStatus(
             quorum=stage.quorum,
             alarm=stage.alarm,
             reports=len(reports),
-            worse=sorted(each.name for each in reports if each.finding.worse),
+            worse=worse,
             median_change=self._median_change(reports),
             effect=self._describe_effect(reports),
-            passed=len(reports) >= stage.quorum and not rollout.reports.failed,
+            passed=len(reports) >= stage.quorum and len(worse) < stage.alarm,
         )
 
     def _where(self) -> tuple[int, str, int]:
