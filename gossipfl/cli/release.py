@@ -160,7 +160,7 @@ def publish(
     newest = operator.newest_release(subject)
     assert newest is not None
     what = "settings release" if settings else "release"
-    click.echo(f"{what.capitalize()} {newest.number} in {count_of(len(newest.stages), "stage")}")
+    click.echo(f"{what.capitalize()} {newest.number} in {count_of(len(newest.stages), 'stage')}")
     if len(operator.manifests) > 1:
         click.echo(f"It concerns only the cluster's first task, {operator.manifest.task_name}.")
     _send(operator, flags, subject, file, output, via)
