@@ -24,6 +24,8 @@ from tests.simulation.unlike import Device, proposal
 NAMES = "Names and units of the columns"
 TEXTS = "The classes, and hashes of the texts"
 LACKING = "What the model lacks"
+# With the current of cutting, "jammed" would be taken for another word for it.
+AMPERES = {"idle": 0, "cutting": 4, "jammed": 12}
 
 
 @pytest.fixture
@@ -78,9 +80,9 @@ def write(path: Path, states: str = "idle|cutting", **columns: str) -> str:
     rng = np.random.default_rng([*path.name.encode()])
     lines = [",".join(["ampere", *columns, "state"])]
     for _ in range(120):
-        state = rng.integers(2)
+        state = states.split("|")[rng.integers(2)]
         texts = (x.split("|") if x else [f"{rng.normal():.3f}"] for x in columns.values())
-        cells = [f"{rng.normal(4 * state):.3f}", *map(rng.choice, texts), states.split("|")[state]]
+        cells = [f"{rng.normal(AMPERES[state]):.3f}", *map(rng.choice, texts), state]
         lines.append(",".join(cells))
     path.write_text("\n".join([*lines, ""]))
     return str(path)
