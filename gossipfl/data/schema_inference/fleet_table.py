@@ -191,15 +191,19 @@ def _completed(table: Table, columns: Sequence[Column]) -> Table:
 
 
 def as_devices_find(
-    findings: Sequence[Finding], devices: Iterable[Table], settled: Collection[str]
+    findings: Sequence[Finding],
+    devices: Iterable[Table],
+    increases: Collection[str],
+    without: Collection[str],
 ) -> tuple[Finding, ...]:
     """The findings of the joined rows, without the inputs that the devices leave out.
 
     Joined rows hide what a node sees: the totals of several devices do not only rise, and their
     constants differ.
     devices: the rows of each, in order. They are read only while a column is undecided.
-    settled: those that the user leaves out, and totals whose increases are used.
+    increases: totals whose increases are used, so that they stay inputs.  without: the user's.
     """
+    settled = *increases, *without
     inputs = (each.name for each in findings if each.is_input)
     undecided = {name: list[Finding]() for name in inputs if not find_name(name, settled)}
     kept = set[str]()
@@ -218,7 +222,8 @@ def as_devices_find(
         if not undecided:
             break
     decided = tuple(_decided(each, undecided.get(each.name, ())) for each in findings)
-    has_input = any(each.is_input or each.reason == TOTAL for each in decided)
+    offered = (each for each in decided if not find_name(each.name, without))
+    has_input = any(each.is_input or each.reason == TOTAL for each in offered)
     return decided if has_input else tuple(findings)
 
 

@@ -318,8 +318,8 @@ class Proposer:
             findings = tuple(
                 Finding(x.column, "category") if x.reason == MANY_TEXTS else x for x in findings
             )
-        settled = *self.choices.increases, *self.choices.without
-        return as_devices_find(findings, self._as_nodes(self._devices), settled)
+        nodes = self._as_nodes(self._devices)
+        return as_devices_find(findings, nodes, self.choices.increases, self.choices.without)
 
     def _as_nodes(self, devices: Iterable[Table]) -> Iterator[Table]:
         """The rows that each device would survey as a first node."""
