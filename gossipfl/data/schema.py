@@ -24,7 +24,7 @@ from gossipfl.errors import ConfigError, DataError
 
 CLASSES_MAX = 1000
 COLUMNS_MAX = 65_536
-# What the names of `machine_columns` begin with. No heading of a log is likely to.
+# What the names of `machine_columns` begin with. A log's headings hardly ever begin so.
 MACHINE: Final = "is the machine: "
 _PLAIN_RULE: Final = ColumnRule()
 Anomalies = Literal["", "levels", "changes"]

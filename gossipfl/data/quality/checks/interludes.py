@@ -1,6 +1,6 @@
 """Finds a past stretch whose values contradict the rows before and after it, such as a holiday.
 
-It teaches nothing, because the readings cannot tell a model when it applies.
+A model cannot learn such a period, because the readings do not show when it applies.
 """
 
 from typing import Final
