@@ -109,7 +109,7 @@ async def test_running_and_stopped_nodes_and_files_know_errors_and_the_cluster_s
         assessment = assess(model, flows)
         assert assessment.high[0] - assessment.low[0] > 4
         assert assessment.outside == [(), (), ("flow",), ("flow",)]
-        assert assessment.low[3] == 0  # a power that was never negative
+        assert assessment.low[3] < 0  # few labels are near 0, and a name is no floor
 
 
 async def test_a_model_without_rounds_replaces_no_answer(cluster, autojump_clock, tmp_path):

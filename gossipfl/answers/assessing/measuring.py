@@ -18,7 +18,7 @@ from gossipfl.answers.measured.intervals import calibrate, find_repeats
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
-from gossipfl.common.vocabulary.quantities import suggests_true_zero
+from gossipfl.common.vocabulary.quantities import may_name_signed
 from gossipfl.data.cells.unit_table import DIFFERENCE, TEMPERATURE
 from gossipfl.data.cells.units import quantity_of
 from gossipfl.data.dataset import Dataset
@@ -108,11 +108,12 @@ def _crowd_at_zero(values: Float32Array | Float64Array) -> Mask:
 
 
 def _stops_at_zero(name: str, unit: str, is_crowded: bool) -> bool:
-    """Whether 0 is the floor of a target that was never negative."""
+    """Whether 0 is the floor of a target that was never negative. No name makes it one."""
     quantity = quantity_of(unit)
-    if quantity == TEMPERATURE:
-        return unit == "K"
-    return is_crowded or (quantity not in _ARBITRARY_ZERO if quantity else suggests_true_zero(name))
+    if quantity == TEMPERATURE and unit != "K":
+        return False
+    has_true_zero = quantity not in ("", *_ARBITRARY_ZERO)
+    return is_crowded or (has_true_zero and not may_name_signed(name))
 
 
 @frozen(eq=False)

@@ -50,7 +50,11 @@ may_name_energy: Final = has_part(
     r"power|energ|watt|consum|produc|generat|demand|solar|grid|electr|leistung|verbrauch"
     r"|(?<![a-z])(?:k?wh?|pv|(?<!cpu )load(?! ?(?:av|\d)))(?![a-z])"
 )
-_names_signed: Final = has_word(r"price|\w*preis|chill|delta|diff\w*|change|balance|db\w*")
+# A difference, or what can flow both ways.
+may_name_signed: Final = has_word(
+    r"price|\w*preis|delta|diff\w*|change|balance|grid|netz\w*"
+    r"|(?:net|batt\w*|akku) ?(?:power|current|leistung|strom)"
+)
 names_sun: Final = has_word(
     r"solar\w*|pv\d*|photovolta\w+|sun|sunshine|sonne\w*|irradia\w+|\w*radiation|ghi|\w*strahlung"
 )
@@ -127,13 +131,6 @@ def stops_when_off(name: str, quantity: str) -> bool | None:
         return False
     named = quantities_in(name)
     return bool(named & _DRIVEN) if named - {"other"} else None
-
-
-def suggests_true_zero(name: str) -> bool:
-    """Whether it seems to be a quantity whose 0 is no convention, such as a power."""
-    named = quantities_in(name) - {"other"}
-    is_named = bool(named) or may_name_energy(name) or name_words(name).endswith(" w")
-    return is_named and "temperature" not in named and not _names_signed(name)
 
 
 def glued_unit(key: str) -> str:

@@ -51,7 +51,6 @@ def train(tmp_path_factory):
     features, power = readings(1500, 0)
     targets = {
         "power": power,
-        "drift": power,
         "light [lx]": power,
         "balance": power - 6,
         "capped": np.minimum(power - features[:, 2] / 5, 6),
@@ -200,8 +199,7 @@ def test_a_curve_that_has_levelled_off_does_not_go_on(train):
 
 def test_only_a_target_that_cannot_be_negative_stays_so(train, model):
     heat = rows([30, 17, 0, 0])
-    assert assess(model, heat).answers == 0
-    assert train("drift").predict(heat) < -3
+    assert assess(model, heat).answers < -3
     assessment = assess(train("light [lx]").trained, heat)
     assert assessment.answers == assessment.low == 0
     assert train("balance").predict(heat) < -9
@@ -211,11 +209,13 @@ def test_only_a_target_that_cannot_be_negative_stays_so(train, model):
     ("name", "stops"),
     [
         *((f"heat [{unit}]", True) for unit in ("W", "kWh", "m³/h", "K")),
-        *((name, True) for name in ("power", "heating power", "Heizleistung", "heat_W")),
+        ("power_W", True),
         *((name, False) for name in ("heat [°C]", "power [dB]", "temp_flow", "energy price")),
+        *((name, False) for name in ("grid power", "battery current", "duct pressure")),
+        *((name, False) for name in ("grid power [W]", "battery current [A]", "delta T [K]")),
     ],
 )
-def test_a_known_quantity_stops_at_zero_unless_that_is_a_convention(tmp_path, name, stops):
+def test_a_unit_with_a_true_zero_stops_a_target_and_a_name_does_not(tmp_path, name, stops):
     outdoor = np.random.default_rng(0).uniform(-8, 10, 200)
     lines = "".join(f"{each:.2f},{17 - each:.2f}\n" for each in outdoor)
     (tmp_path / "log.csv").write_text(f"outdoor,{name}\n{lines}", encoding="utf-8")
