@@ -97,7 +97,7 @@ def to_seconds(name: str, values: Seconds) -> tuple[Seconds, bool, float | None]
         return seconds, False, None
     is_uptime = names_uptime(name)
     per_s = _usual_unit(values)
-    if per_s is not None and not _is_counter(name, values, per_s):
+    if per_s is not None and not _is_counter(name, per_s):
         return values / per_s, True, None
     if per_s is not None and not is_uptime:  # stored keys have these numbers
         return values / per_s, False, round(unit_s * per_s, 9)
@@ -122,24 +122,18 @@ def to_seconds(name: str, values: Seconds) -> tuple[Seconds, bool, float | None]
 def describe_choice(name: str, values: Seconds) -> str:
     """A note if numbers have the size of Unix times in another unit than their name states."""
     per_s = _usual_unit(values) if len(values) > 1 else None  # one row continues earlier ones
-    if per_s is None or names_uptime(name) or not 0 < time_unit_s(name) * per_s < 0.5:
+    if per_s is None or names_uptime(name) or not _is_counter(name, per_s):
         return ""
-    if _is_counter(name, values, per_s):
-        return "taken for a counter since a start, by its unit; if it has Unix times, name it time"
-    return "taken for Unix times, despite its unit; if it is a counter, add uptime to its name"
+    return "taken for a counter since a start, by its unit; if it has Unix times, name it time"
 
 
-def _is_counter(name: str, values: Seconds, per_s: float) -> bool:
+def _is_counter(name: str, per_s: float) -> bool:
     """After 12 days, milliseconds since a start are as large as Unix seconds.
 
-    In doubt the name's unit counts, because false dates would give one day many privacy budgets.
+    Steps such as 300 are usual in both. So the name's unit counts, because false dates would give
+    one day many privacy budgets.
     """
-    if names_epoch(name) or not 0 < time_unit_s(name) * per_s < 0.5:
-        return False
-    steps = np.abs(np.diff(values[np.isfinite(values)])) / per_s
-    step = round(np.median(steps[steps > 0])) if steps.any() else 0
-    # Steps such as 60 and 900 are usual in seconds, and odd in milliseconds.
-    return names_uptime(name) or not (step and step % 60 == 0 and DAY_S % step == 0)
+    return 0 < time_unit_s(name) * per_s < 0.5 and not names_epoch(name)
 
 
 def _rise(values: Seconds) -> bool:

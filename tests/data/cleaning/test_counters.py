@@ -58,37 +58,31 @@ def test_a_forecast_goes_on_in_seconds_since_the_start(run, tmp_path):
     assert not DATE.search(notes)
 
 
-def test_unix_times_overrule_the_name(tmp_path):
-    found = timeline(write(tmp_path, "timestamp_ms", 1_780_000_000 + 60 * np.arange(50)))
+def test_a_name_such_as_epoch_overrules_its_unit(tmp_path):
+    found = timeline(write(tmp_path, "epoch_ms", 1_780_000_000 + 60 * np.arange(50)))
     assert (found.utc, found.times[1]) == (True, 1_780_000_060)
 
 
-def test_a_row_that_is_appended_to_misnamed_unix_times_has_a_date_too(tmp_path):
-    path = write(tmp_path, "timestamp_ms", 1_780_000_000 + 60 * np.arange(50))
+def test_a_row_that_is_appended_to_a_large_counter_has_no_date_either(tmp_path):
+    path = write(tmp_path, "time_ms", 1_780_000_000 + 600 * np.arange(50))
     growing = GrowingFile(path, ExampleBuilder(PLAIN_MODEL))
-    growing.read(path.stat().st_size)
+    assert not growing.read(path.stat().st_size).has_dates
     for row in 50, 51, 52:
         with path.open("a") as log:
-            log.write(f"{1_780_000_000 + 60 * row},1,2\n")
+            log.write(f"{1_780_000_000 + 600 * row},1,2\n")
         arrival = growing.read_on()
-        assert (len(arrival), arrival.has_dates) == (1, True)
+        assert (len(arrival), arrival.has_dates) == (1, False)
 
 
 @pytest.mark.parametrize(
-    ("name", "step", "choice"),
-    [
-        ("Time (ms)", 1000, "a counter"),
-        ("time_us", 10_000, "a counter"),
-        ("timestamp_ms", 10, "a counter"),
-        ("timestamp_ms", 900, "Unix times"),
-        ("epoch_ms", 10, "Unix times"),
-    ],
+    ("name", "step"),
+    [("Time (ms)", 1000), ("time_us", 10_000), ("timestamp_ms", 10), ("time_ms", 300)],
 )
-def test_a_note_says_whether_the_unit_or_the_size_has_counted(run, tmp_path, name, step, choice):
+def test_a_counter_of_the_size_of_unix_times_gets_a_note_and_no_date(run, tmp_path, name, step):
     path = write(tmp_path, name, 1_700_000_000 + step * np.arange(50))
     shown = "".join(run("data", "show", str(path))[1:])
-    assert f"{name}: taken for {choice}" in shown
-    assert bool(DATE.search(shown)) == (choice == "Unix times")
+    assert f"{name}: taken for a counter" in shown
+    assert not DATE.search(shown)
 
 
 def test_a_large_counter_without_a_unit_is_no_date(run, tmp_path):
