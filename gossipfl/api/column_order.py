@@ -1,4 +1,4 @@
-"""Checks that an array without names has its columns in the order of the model.
+"""Checks that an array without names has its columns in the order and the units of the model.
 
 That order can differ from the user's file: `cluster define` sorts the columns, and
 `cluster create` takes them from the file of another device.
@@ -10,10 +10,13 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.common.warn import warn_caller
+from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Array, input_offsets
 from gossipfl.data.preprocessing.features import find_columns
+from gossipfl.data.preprocessing.named_rows import find_change
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
@@ -33,7 +36,7 @@ NAMED_MAX: Final = 12
 
 
 def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale | None) -> None:
-    """Raises DataError if the readings show that columns have changed places.
+    """Raises DataError if the readings show that columns have changed places; see `_check_units`.
 
     It warns if that is only likely, or if the user's file has another order, and the readings do
     not rule that order out.
@@ -43,9 +46,12 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
     has_rows = examples.ndim > 1 and examples.shape[-1] in (schema.width, schema.readings)
     if not (is_table and has_rows and examples.size and examples.dtype.kind in "iuf"):
         return
+    rows = examples.reshape(-1, schema.width)
+    if given.unit or given.known.units:
+        _check_units(rows, schema, given, scale)
     if schema.width > COLUMNS_MAX:
         return
-    distances = _distances(examples.reshape(-1, schema.width), schema, scale)
+    distances = _distances(rows, schema, scale)
     names = schema.readable(given.known.texts).row_names
     listed = ", ".join(names[:NAMED_MAX])
     if len(names) > NAMED_MAX:
@@ -65,6 +71,25 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
         misplaced = _misplaced(distances, NEAR_OF_MANY, FAR_OF_MANY)
         if misplaced:
             warn_caller([f"{_likeness(names, *misplaced)}; {advice}"])
+
+
+def _check_units(rows: Array, schema: Schema, given: FileFormat, scale: Scale | None) -> None:
+    """Raises DataError if this device writes another unit, unless the readings rule that out."""
+    own = given.own_names(schema)
+    for name, rule, (place, *_) in zip(
+        schema.row_columns, schema.rules, schema.places, strict=True
+    ):
+        factor, offset = find_change(without_unit(own.get(name, name)), name, rule, given)
+        if (factor, offset) == SAME or np.isnan(rows[:, place]).all():
+            continue
+        as_written = _distances(rows, schema, scale)[place, place]
+        changed = rows.astype(np.float64) * factor + offset
+        converted = _distances(changed, schema, scale)[place, place]
+        if not (as_written < NEAR and converted > FAR):
+            raise DataError(
+                f"{name}: this device writes another unit than the model has, and the array can "
+                "be in either; pass readings by name or a data frame, which are converted"
+            )
 
 
 def _likeness(names: Sequence[str], column: int, place: int) -> str:

@@ -16,9 +16,7 @@ from gossipfl.api.column_order import check_order
 from gossipfl.api.data import in_memory, is_frame
 from gossipfl.api.recording import recorded
 from gossipfl.api.series import is_panel, stacked
-from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.common.warn import warn_caller
-from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.datasets.named import find_file
 from gossipfl.data.format import FileFormat
 from gossipfl.data.known_format import Converted, doubts
@@ -39,7 +37,6 @@ from gossipfl.data.preprocessing.arrays import (
 )
 from gossipfl.data.preprocessing.filling import text_places
 from gossipfl.data.preprocessing.inputs import Inputs, notes_on_blank, of_examples, without_readings
-from gossipfl.data.preprocessing.named_rows import find_change
 from gossipfl.data.schema import Schema
 from gossipfl.data.signals.choice import spread_over
 from gossipfl.data.table import Table, count_rows
@@ -149,7 +146,6 @@ def read_readings(
     inputs = of_examples(source, flat_features(source, examples, schema, scale))
     if not len(names):
         check_order(examples, schema, given, scale)
-        warn_caller(_unconverted(schema, given))
     warn_caller(_other_unit(examples, schema))
     warn_caller(_without_texts(examples, schema))
     if examples.size and examples.dtype.kind == "f":
@@ -178,19 +174,6 @@ def _has_only_channels(frame: Any, schema: Schema) -> bool:
     """Whether this is a frame without times for a model that finds its channels by their order."""
     is_plain = type(getattr(frame, "index", None)).__name__ == "RangeIndex"
     return is_plain and is_from_windows(schema) and frame.shape[1:] == schema.shape[1:]
-
-
-def _unconverted(schema: Schema, given: FileFormat) -> list[str]:
-    """Warnings on the inputs that this device writes in another unit than the model has."""
-    if not (given.unit or given.known.units):
-        return []
-    own = given.own_names(schema)
-    return [
-        f"{name}: an array is read in {schema.column_units[name] or "the model's unit"}, but this "
-        "device writes another unit; readings by name and data frames are converted"
-        for name, rule in schema.named_rules.items()
-        if find_change(without_unit(own.get(name, name)), name, rule, given) != SAME
-    ]
 
 
 def _other_unit(windows: Array, schema: Schema) -> list[str]:

@@ -10,6 +10,7 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.data.recipe import ColumnRule
+from gossipfl.errors import DataError
 from gossipfl.exports.export import export_model
 from gossipfl.exports.model_files import write_model_file
 
@@ -45,14 +46,27 @@ def test_an_export_takes_readings_in_the_unit_that_it_states(tmp_path, name, hig
     assert program["predict"]([middle]) == pytest.approx(30, abs=0.5)
 
 
-def test_an_array_is_in_the_unit_of_the_model_and_a_device_with_another_one_is_warned(tmp_path):
+def test_an_array_that_can_be_in_the_other_unit_of_its_device_is_refused(tmp_path):
     trained = gossipfl.train(logged(tmp_path, "air [°C]", 20), target="panel", linear=True).trained
     assert gossipfl.Model(trained).predict([[10]]) == pytest.approx(30, abs=0.5)
     known = evolve(trained.known, units=(("air", "°F"),))
     model = gossipfl.Model(evolve(trained, known=known))
     assert model.predict([{"air": 50}]) == pytest.approx(30, abs=0.5)
-    with pytest.warns(UserWarning, match="an array is read in °C, but this device writes another"):
-        assert model.predict([[10]]) == pytest.approx(30, abs=0.5)
+    assert model.predict([{"air [°C]": 10}]) == pytest.approx(30, abs=0.5)
+    for reading in 50, 20:
+        with pytest.raises(DataError, match="this device writes another unit"):
+            model.predict([[reading]])
+    with pytest.raises(DataError, match="this device writes another unit"):
+        model.evaluate((np.array([[50.0]]), np.array([30.0])))
+
+
+def test_an_array_that_fits_only_the_unit_of_the_model_is_answered(tmp_path):
+    trained = gossipfl.train(logged(tmp_path, "load [W]", 900), target="panel", linear=True).trained
+    known = evolve(trained.known, units=(("load", "kW"),))
+    model = gossipfl.Model(evolve(trained, known=known))
+    assert model.predict([[450]]) == pytest.approx(30, abs=0.5)
+    with pytest.raises(DataError, match="this device writes another unit"):
+        model.predict([[0.45]])
 
 
 def test_the_command_and_each_format_state_the_units(tmp_path):
