@@ -22,7 +22,7 @@ from gossipfl.common.warn import warn_caller
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.schema import MACHINE
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.errors import StateError
+from gossipfl.errors import ConfigError, StateError
 from gossipfl.exports.model_files import read_model_file
 from gossipfl.fleet.columns import ColumnProblem, warnings_of
 from gossipfl.jobs.answering.snapshot import FixedModel, Snapshot
@@ -91,14 +91,14 @@ def find_model(
     shared: the cluster's model, and not the node's own.
     warn: gets the node's doubts about its answers.
     Raises StateError if there is no readable model or the node gives no answers, and
-    ConfigError if it was not trained for int8.
+    ConfigError if it was not trained for int8, or needs the name of a machine.
     """
     if shared and best:
         refuse("shared", "best")
     model: UsableModel
     if file is None:
         model, concerns = _model_of_node(readable(state), task, machine, best, shared)
-        model = for_machine(model, machine, warn)
+        model = for_machine(model, machine)
         if not shared:
             _refuse_if_asking(concerns)
             warn(warnings_of(concerns))
@@ -161,16 +161,12 @@ def _read_agreed(device: Home, home: Home) -> tuple[Agreement, Definition | None
     return open_agreement(admission), newest_definition(home, admission)
 
 
-def for_machine(
-    model: TrainedModel, machine: str | None, warn: Callable[[Iterable[str]], None] = warn_caller
-) -> TrainedModel:
-    """The model with the answers of this machine, if those of the device's machines differ."""
+def for_machine(model: TrainedModel, machine: str | None) -> TrainedModel:
+    """The model with the answers of this machine. Raises ConfigError if it needs a name."""
     schema = model.manifest.schema
     names = [name.removeprefix(MACHINE) for name in schema.machine_columns]
     if names and not machine:
-        warn(
-            [f"the machines differ, and these answers are between theirs: name one, as {names[0]}"]
-        )
+        raise ConfigError(f"this device's machines differ: give --machine {' or '.join(names)}")
     for name in (name for name in names if name_key(name) == name_key(machine or "")):
         manifest = attrs.evolve(model.manifest, schema=schema.for_machine(name))
         return attrs.evolve(model, manifest=manifest)

@@ -11,6 +11,7 @@ import trio
 from gossipfl.api.model import Model
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
+from gossipfl.errors import ConfigError
 from gossipfl.jobs.local.machines import find_unlike
 from gossipfl.node.model_loading import find_model
 from tests.simulation.cluster import until
@@ -91,8 +92,9 @@ async def test_files_arrays_and_exports_get_the_answers_of_the_named_machine(
         answers += [*np.ravel(runpy.run_path(str(program))["predict"]([[6, 3]]))]
         assert answers == pytest.approx(5 * [150 * size], abs=5)
         assert name not in program.read_text().split()
-    with pytest.warns(UserWarning, match="the machines differ"):
+    with pytest.raises(ConfigError, match=r"machines differ: give --machine (small|large) or "):
         find_model(None, pi.config.state)
+    find_model(None, pi.config.state, shared=True)
 
 
 async def test_equal_machines_need_no_local_definition(cluster, autojump_clock):

@@ -13,6 +13,7 @@ from gossipfl.data.schema import Schema
 ROWS_MIN: Final = 20
 ROWS_MAX: Final = 8000
 # Random units let the common model bend, so that other conditions do not pass for another law.
+# With the smaller `Law`, twice as many real machines were unlike other rows of themselves.
 UNITS: Final = 128
 # A machine's own correction has to save this share of its error, and this many standard errors.
 SAVED_MIN: Final = 0.1
