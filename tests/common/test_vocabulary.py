@@ -221,6 +221,8 @@ TABLE: list[tuple[str, Callable[[str], object], object]] = [
     ("compost_heap temperature", kinds.names_logger, False),
     ("battery (V)", lambda name: kinds.names_diagnostic(name, "voltage", 3.1), True),
     ("battery (V)", lambda name: kinds.names_diagnostic(name, "voltage", 48.0), False),
+    ("node.vcc", lambda name: kinds.names_diagnostic(name, "", 3.3), True),
+    ("node.vcc", lambda name: kinds.names_diagnostic(name, "", 12.0), False),
     # measurements, totals and causes
     ("Setpoint", quantities.names_measurement, True),
     ("fan speed", quantities.names_measurement, False),

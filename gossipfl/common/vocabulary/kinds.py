@@ -72,7 +72,7 @@ _ends_with_reading: Final = has_part(
     r"(?<!battery state)(?<!wifi state)(?<!tx power)"
 )
 _ends_with_battery: Final = ends_with(
-    r"(?:v ?bat+|bat+|battery|batterie|akku)"
+    r"(?:vcc|v ?bat+|bat+|battery|batterie|akku)"
     r"(?: (?:level|percent|percentage|pct|state|status|m ?v|voltage|volts?|v|ok|low))*"
 )
 
@@ -113,6 +113,6 @@ def names_diagnostic(name: str, quantity: str, middle: float) -> bool:
         return middle < -20
     if not _ends_with_battery(name) or quantity not in ("", "share", "voltage"):
         return False
-    is_voltage = quantity == "voltage" or "volt" in words
+    is_voltage = quantity == "voltage" or "volt" in words or "vcc" in words
     is_in_millivolts = 1000 <= middle <= 1000 * _CELL_MAX_V
     return not is_voltage or middle <= _CELL_MAX_V or is_in_millivolts
