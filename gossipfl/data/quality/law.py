@@ -1,5 +1,6 @@
 """A small regression on a machine's own rows, which says what each label should be."""
 
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import Final, Self
 
@@ -186,6 +187,14 @@ def _ridge(
 
 def spread(places: IndexArray) -> IndexArray:
     return places[:: -(-len(places) // FITTED_MAX)]
+
+
+def marked(parts: Sequence[slice], count: int) -> Mask:
+    """bool[count]: which rows lie in one of these parts."""
+    flags = np.zeros(count, np.bool_)
+    for part in parts:
+        flags[part] = True
+    return flags
 
 
 def stretches(excess: NDArray[np.floating], least: float) -> list[slice]:

@@ -20,6 +20,7 @@ from gossipfl.data.quality.law import (
     WIDTH_MAX,
     Band,
     Law,
+    marked,
     spread,
     stretches,
 )
@@ -59,14 +60,11 @@ class Interludes(Check):
         return [self._found] if self._found else []
 
     def _search(self, rows: Dataset) -> Finding | None:
-        flags = np.zeros(len(rows), np.bool_)
-        places = []
-        for stretch in _find_interludes(rows):
-            flags[stretch] = True
-            # Numbers of rows would mislead, because some are held out or were skipped.
-            places.append(f"{stretch.start / len(rows):.0%} to {stretch.stop / len(rows):.0%}")
-        if not places:
+        if not (found := _find_interludes(rows)):
             return None
+        flags = marked(found, len(rows))
+        # Numbers of rows would mislead, because some are held out or were skipped.
+        places = [f"{each.start / len(rows):.0%} to {each.stop / len(rows):.0%}" for each in found]
         text = (
             f"{count_rows(int(flags.sum()))}, from about {join(places)} of the log, in which "
             f"{self._column} contradicts the rows before and after them"
@@ -107,7 +105,7 @@ def _harm_later_rows(rows: Dataset, found: list[slice]) -> bool:
     # Both laws get the same sample, or chance would decide.
     places = spread(np.arange(end))
     earlier = rows.take(places)
-    is_usual = ~np.isin(places, np.r_[*found])
+    is_usual = ~marked(found, end)[places]
     if is_usual.all():
         return False
     later = rows.take(spread(np.arange(end, len(rows))))

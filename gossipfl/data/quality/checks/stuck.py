@@ -22,7 +22,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import find_columns
 from gossipfl.data.quality.checks.nonsense import MENDED
 from gossipfl.data.quality.finding import Cause, Check, Finding, Reference
-from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, WRONG, Band, Law, spread
+from gossipfl.data.quality.law import FAR, FIRST_ROWS, WIDTH_MAX, WRONG, Band, Law, marked, spread
 from gossipfl.data.quality.sizes import COLUMNS_MAX, Lane
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table, count_rows
@@ -133,12 +133,12 @@ class StuckInputs(Check):
         ]
         if not rests or np.count_nonzero(np.diff(readings)) < FIRST_ROWS:
             return None
-        is_moving = ~_marked(rests, len(rows))
+        is_moving = ~marked(rests, len(rows))
         law = Law.of(rows, is_moving, self._outputs)
         stuck = [rest for rest in rests if _is_stuck(law, rows, lane.place, rest, is_moving)]
         if not stuck:
             return None
-        is_stuck = _marked(stuck, len(rows))
+        is_stuck = marked(stuck, len(rows))
         numbers = np.unique(readings[is_stuck])
         frozen_since = np.inf
         if is_stuck[-1] and rows.stamps is not None:
@@ -160,13 +160,6 @@ class StuckInputs(Check):
         )
 
 
-def _marked(rests: Sequence[slice], count: int) -> Mask:
-    flags = np.zeros(count, np.bool_)
-    for rest in rests:
-        flags[rest] = True
-    return flags
-
-
 def _is_stuck(law: Law, rows: Dataset, place: int, rest: slice, is_moving: Mask) -> bool:
     """Whether the labels move on during a rest, as only the input's hidden movement explains.
 
@@ -177,7 +170,7 @@ def _is_stuck(law: Law, rows: Dataset, place: int, rest: slice, is_moving: Mask)
     if not (_keeps_moving(resting.targets) and law.relies_on(others, place)):
         return False
     # Rows do no harm if a law can learn them together with the others.
-    taught = Law.of(rows, is_moving | _marked([rest], len(rows)), len(law.level))
+    taught = Law.of(rows, is_moving | marked([rest], len(rows)), len(law.level))
     labels = resting.target_matrix(len(law.level))
     expected = law.answer(resting.features)
     errors = [labels - expected, labels - taught.answer(resting.features)]
