@@ -7,7 +7,9 @@ import fcntl
 import gc
 import os
 import sys
+import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
@@ -39,6 +41,15 @@ WHOLE = "tests/loopback/", "tests/firmware/"
 FIRST = *WAITING, *WHOLE, "tests/simulation/"
 # In place of the `timeout` of pyproject.toml.
 SOAK_LIMIT_S = 6 * 3600
+# The settings and downloads of other tools stay in the real home folder.
+TOOL_PATHS = {
+    "XDG_CACHE_HOME": ".cache",
+    "PYENV_ROOT": ".pyenv",
+    "PLATFORMIO_CORE_DIR": ".platformio",
+    "PIP_CONFIG_FILE": ".config/pip/pip.conf",
+    "NPM_CONFIG_CACHE": ".npm",
+    "NPM_CONFIG_USERCONFIG": ".npmrc",
+}
 # Parameters of mallopt(3).
 M_TRIM_THRESHOLD = -1
 M_MMAP_THRESHOLD = -3
@@ -94,6 +105,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     # In a new clone, the real nodes of quick tests would compile what a worker compiles, too.
     if not config.getoption("--quick"):
         items.sort(key=rank)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def own_home() -> Iterator[None]:
+    """Nodes keep keys and state in ~/.gossipfl. No test may touch those of the developer.
+
+    Its path is short, because it contains sockets.
+    """
+    with tempfile.TemporaryDirectory(prefix="home-") as home, pytest.MonkeyPatch.context() as patch:
+        for variable, name in TOOL_PATHS.items():
+            patch.setenv(variable, os.environ.get(variable) or str(Path.home() / name))
+        patch.setenv("HOME", home)
+        patch.setenv("USERPROFILE", home)  # Windows
+        yield
 
 
 @pytest.fixture(scope="session", autouse=True)
