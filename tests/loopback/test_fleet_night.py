@@ -190,4 +190,8 @@ async def test_an_alarm_outlasts_its_broker_and_is_logged_once(swarm, tmp_path):
                 await see(tab, "#summary", "Alarm at room: air > 8")
                 assert "has ended" not in await fleet_journal()
                 await measure_until(4, "#device", "within the limit since")
-                assert (await fleet_journal()).count("room: alarm “air > 8") == 2
+                journal = await fleet_journal()
+                assert journal.count("room: alarm “air > 8") == 2
+                # An end needs five minutes of rows within the limit, and a gap is not part of them.
+                # The silence has ended, which the journal can say already.
+                assert "” has ended" not in journal
