@@ -80,4 +80,4 @@ def to_take_back(newest: HeldRelease, held: Collection[HeldRelease]) -> int:
     has_failed = any(each.number == newest.number and each.phase == "rolled-back" for each in held)
     if newest.phase != "withdrawn" and not has_failed:
         return newest.number
-    return max((each.adopted for each in held if each.adopted != newest.subject), default=0)
+    return max((each.adopted for each in held if each.adopted < newest.subject), default=0)

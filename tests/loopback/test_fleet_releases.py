@@ -75,3 +75,22 @@ async def test_the_release_in_use_can_be_taken_back_after_a_failed_one(swarm, tm
             assert journal.count("Release 1 was adopted") == 1
             assert "Release 2 was worse, and was taken back (found worse by " in journal
             assert "Release 1 was taken back by the operator" in journal
+
+
+async def test_after_a_take_back_the_earlier_release_is_in_use_and_can_follow(swarm, tmp_path):  # noqa: F811
+    options = "--cluster", swarm.directory / "cluster", "--output", tmp_path / "release"
+    options += "--peer", address_of(swarm.members[0])
+    plan = "--stages", "100%", "--judge-s", "1", "--tolerance", "1"
+    with trio.fail_after(600):
+        async with swarm.running(*FAST), open_browser() as tab, watching(swarm, tab):
+            model = await train(swarm.directory, "high", 2)
+            for number in (1, 2):
+                await run("release", "publish", model, *plan, *options)
+                await see(tab, "#releases", f"Release {number} is in use: attic, bath")
+            assert "takes release 2 back" in await run("release", "rollback", *options)
+            state = "Release 1 is in use; release 2 was taken back by the operator: attic, bath"
+            await see(tab, "#releases", state)
+            await see(tab, "#releases .grave", "Take back release 1")
+            assert "takes release 1 back" in await run("release", "rollback", *options)
+            await see(tab, "#releases", "Release 1 was taken back by the operator: attic, bath")
+            await until(tab, f"!{element('#releases .grave')}")

@@ -195,6 +195,81 @@ async def test_a_release_can_be_withdrawn_after_all_have_adopted_it(autojump_clo
         await until(lambda: np.allclose(mean(), initial, rtol=0, atol=1e-5), within_s=60)
 
 
+def idle_mesh(path) -> Cluster:
+    return SteadyCluster(path, [IdleLearner(10 * (i + 1)) for i in range(4)])
+
+
+def in_use(cluster: Cluster) -> set[int | None]:
+    return {released(device).get("adopted") for device in cluster.devices}
+
+
+def has_mean(cluster: Cluster, model: NDArray[np.float32]) -> bool:
+    weights = [device.readings.samples for device in cluster.devices]
+    models = [device.parameters().astype("f8") for device in cluster.devices]
+    return np.allclose(np.average(models, 0, weights), model, rtol=0, atol=1e-5)
+
+
+QUICK: Final = Plan(stages=(0.5, 1.0), judge_s=1, tolerance=50)
+ENDLESS: Final = attrs.evolve(QUICK, judge_s=10_000)
+
+
+async def test_each_take_back_returns_to_the_release_before_it(autojump_clock, tmp_path):
+    cluster = idle_mesh(tmp_path)
+    first = cluster.devices[0]
+    async with cluster.open():
+        await cluster.start()
+        for number in (1, 2):
+            await first.running.take_release(cluster.release(number, number * GOOD, QUICK))
+            await until(lambda number=number: in_use(cluster) == {number}, within_s=60)
+        await cluster.stop(first)
+        await cluster.start(first)
+        await first.running.take_release(cluster.withdrawal(3, 2))
+        await until(lambda: in_use(cluster) == {1} and has_mean(cluster, GOOD), within_s=60)
+        await first.running.take_release(cluster.withdrawal(4, 1))
+        initial = cluster.manifest.initial()
+        await until(lambda: in_use(cluster) == {None} and has_mean(cluster, initial), within_s=60)
+
+
+@pytest.mark.parametrize("has_passed_there", [True, False])
+async def test_a_passed_release_is_adopted_although_the_next_one_follows_at_once(
+    autojump_clock, tmp_path, has_passed_there
+):
+    """The next one can also reach a device before the last report does."""
+    cluster = idle_mesh(tmp_path)
+    async with cluster.open():
+        await cluster.start()
+        await cluster.devices[0].running.take_release(cluster.release(1, GOOD, QUICK))
+        following = cluster.release(2, BAD, ENDLESS)
+        if has_passed_there:
+            await until(lambda: "passed" in phases(cluster), within_s=60)
+            for device in cluster.devices:
+                await device.running.take_release(following)
+        else:
+            await until(lambda: {"fetching", "none"}.isdisjoint(phases(cluster)), within_s=60)
+            late = next(device for device in cluster.devices if released(device)["slice"] == 2)
+            await cluster.stop(late)
+            await until(lambda: phases(cluster) == {"adopted"}, within_s=60)
+            await next(x for x in cluster.devices if x is not late).running.take_release(following)
+            await cluster.start(late)
+        await until(lambda: in_use(cluster) == {1} and has_mean(cluster, GOOD), within_s=60)
+
+
+async def test_a_take_back_holds_although_the_next_release_follows_at_once(
+    autojump_clock, tmp_path
+):
+    cluster = idle_mesh(tmp_path)
+    async with cluster.open():
+        await cluster.start()
+        await cluster.devices[0].running.take_release(cluster.release(1, GOOD, QUICK))
+        await until(lambda: in_use(cluster) == {1}, within_s=60)
+        await cluster.devices[0].running.take_release(cluster.withdrawal(2, 1))
+        await until(lambda: phases(cluster) == {"withdrawn"}, within_s=60)
+        assert 1 in in_use(cluster)
+        await cluster.devices[0].running.take_release(cluster.release(3, BAD, ENDLESS))
+        initial = cluster.manifest.initial()
+        await until(lambda: in_use(cluster) == {None} and has_mean(cluster, initial), within_s=60)
+
+
 async def test_a_rolled_back_release_never_comes_back(autojump_clock, tmp_path, rng):
     cluster = mesh(tmp_path, rng)
     bad = cluster.release(1, BAD, PLAN)

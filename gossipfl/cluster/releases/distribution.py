@@ -7,6 +7,7 @@ operator signed.
 """
 
 from collections.abc import Callable, Iterable
+from itertools import batched
 from typing import Any, Final
 
 import attrs
@@ -66,6 +67,7 @@ class Peer:
     adopted: the release that its model has adopted. apart_s: since when this differs from ours.
     known: digests of the reports that it has. served: number of parts sent to it.
     refused: number of refused items from it.
+    former: the newest replaced release whose reports were sent to it.
     """
 
     verified: TokenBucket
@@ -76,6 +78,7 @@ class Peer:
     known: set[bytes] = Factory(set)
     served: int = 0
     refused: int = 0
+    former: int = 0
 
     def note(self, number: int) -> None:
         """The neighbour now has this release."""
@@ -130,7 +133,7 @@ class Distribution:
         """
         match message:
             case KnownRelease():
-                return self._on_known(peer, message, now_s)
+                return self._on_known(peer, message, now_s) + self._send_former(peer)
             case ReleaseUpdate():
                 return self._on_update(peer, message, now_s)
             case PartsWanted():
@@ -161,7 +164,8 @@ class Distribution:
 
     def announce_adoption(self) -> list[Effect]:
         """Inform the neighbours that this node has adopted or undone a release."""
-        return [Send(peer, self._brief()) for peer in self._peers]
+        reports = [effect for peer in self._peers for effect in self._send_former(peer)]
+        return [*(Send(peer, self._brief()) for peer in self._peers), *reports]
 
     def is_apart(self, peer: Id, now_s: float) -> bool:
         """Whether the neighbour has adopted another release, so that the two must not exchange
@@ -175,6 +179,8 @@ class Distribution:
         state = self._peers.get(peer)
         if state is None or state.adopted == self._rollout.adopted:
             return False
+        if max(state.adopted, self._rollout.adopted) < self._rollout.number - 1:
+            return False  # no node gets such an old release any more, so a pause would not help
         if state.apart_s is None:
             state.apart_s = now_s
         return now_s - state.apart_s < APART_MAX_S
@@ -221,17 +227,20 @@ class Distribution:
             # Our digests show the neighbour which reports we lack.
             effects.append(Send(peer, self._known()))
         if message.number == self._rollout.number:
-            effects += self._take_reports(peer, message.reports, now_s)
+            effects += self._take_reports(peer, message.reports, self._rollout.reports, now_s)
+        elif (former := self._rollout.former) and message.number == former.release.number:
+            effects += self._take_reports(peer, message.reports, former, now_s)
         return effects
 
-    def _take_reports(self, peer: Id, reports: tuple[bytes, ...], now_s: float) -> list[Effect]:
+    def _take_reports(
+        self, peer: Id, reports: tuple[bytes, ...], table: ReportTable, now_s: float
+    ) -> list[Effect]:
         state = self._peers[peer]
-        table = self._rollout.reports
         effects = list[Effect]()
         news = list[Report]()
         for blob in reports:
             digest = digest_of(blob)
-            state.note_known([digest], table)
+            state.note_known([digest], self._rollout.reports)
             if table.knows(digest):
                 continue
             if not state.verified.take(1, now_s):
@@ -242,7 +251,7 @@ class Distribution:
                     news.append(report)
             except Untrusted as error:
                 effects += self._refuse(peer, str(error))
-        return effects + self._forward(news)
+        return effects + self._forward(news) if table is self._rollout.reports else effects
 
     def _refuse(self, peer: Id, reason: str) -> list[Effect]:
         state = self._peers[peer]
@@ -263,7 +272,8 @@ class Distribution:
         """Send our release, and all its reports."""
         rollout = self._rollout
         self._peers[peer].note(rollout.number)
-        effects: list[Effect] = [Send(peer, self._update(rollout.signed, ()))]
+        update = ReleaseUpdate(rollout.number, rollout.signed, (), rollout.subject)
+        effects: list[Effect] = [Send(peer, update)]
         if rollout.content.is_whole:
             effects.append(Send(peer, self._brief()))
         return effects + self._send_reports(peer, self._rollout.reports)
@@ -282,14 +292,23 @@ class Distribution:
         state = self._peers[peer]
         reports = [report for report in news if report.digest not in state.known]
         state.known.update(report.digest for report in reports)
-        batches = (reports[i : i + REPORTS_MAX] for i in range(0, len(reports), REPORTS_MAX))
-        return [
-            Send(peer, self._update(b"", tuple(report.signed for report in batch)))
-            for batch in batches
-        ]
+        return self._in_batches(peer, self._rollout.number, reports)
 
-    def _update(self, signed: bytes, reports: tuple[bytes, ...]) -> ReleaseUpdate:
-        return ReleaseUpdate(self._rollout.number, signed, reports, self._rollout.subject)
+    def _send_former(self, peer: Id) -> list[Effect]:
+        """The neighbour can have got the newest release before the verdict on the former one."""
+        state = self._peers[peer]
+        former = self._rollout.former
+        if former is None or former.verdict == "open" or state.adopted == self._rollout.adopted:
+            return []
+        if state.former == former.release.number:
+            return []
+        state.former = former.release.number
+        return self._in_batches(peer, state.former, former)
+
+    def _in_batches(self, peer: Id, number: int, reports: Iterable[Report]) -> list[Effect]:
+        batches = batched((report.signed for report in reports), REPORTS_MAX, strict=False)
+        subject = self._rollout.subject
+        return [Send(peer, ReleaseUpdate(number, b"", batch, subject)) for batch in batches]
 
     def _request_parts(self, now_s: float) -> list[Effect]:
         rollout = self._rollout

@@ -122,6 +122,8 @@ class Rollout[T]:
     signed: the signed release, to be forwarded. content: the parts of its model. reports: all its
         reports.
     adopted: number of the release that was adopted last and not undone, or 0.
+    former: the reports of the release that this one has replaced. Its verdict still holds, because
+        nodes learn of it and act on it at different times.
     """
 
     def __init__(self, own: Id, bounds: Bounds[T]) -> None:
@@ -130,6 +132,8 @@ class Rollout[T]:
         self.release: Release | None = None
         self.signed = b""
         self.adopted = 0
+        self.former: ReportTable | None = None
+        self._former_model: T | None = None  # until it is adopted
         self.comparison: Comparison | None = None
         self._since_s: float | None = None
         self._is_compared = False
@@ -143,6 +147,12 @@ class Rollout[T]:
         self._bounds.check(release)
         if release.number <= self.number:
             return False
+        if self.release is not None and self._former_step() is None:
+            self.former = self.reports
+            can_be_adopted = self.release.size > 0 and self.phase not in ("adopted", "rolled-back")
+            self._former_model = self.value() if can_be_adopted else None
+        if self.former is not None and 0 < release.withdraws <= self.former.release.number:
+            self._former_model = None
         self.release = release
         self.signed = signed
         self.reports, self.content = ReportTable(release), Content(release, content)
@@ -210,7 +220,9 @@ class Rollout[T]:
         `note_done`. "try": continue the trial that the later comparison needs.
         """
         phase = self.phase
-        if self.adopted and self._is_over(phase):
+        if step := self._former_step():
+            return step
+        if self.adopted and self._is_ended_by(self.reports):
             return "undo"
         if phase == "passed":
             return "adopt"
@@ -240,10 +252,28 @@ class Rollout[T]:
         """The subject of the releases, MODEL or SETTINGS."""
         return self._bounds.subject
 
-    def _is_over(self, phase: Phase) -> bool:
-        assert self.release is not None
-        ended = self.release.withdraws if phase == "withdrawn" else self.release.number
-        return phase in ("withdrawn", "rolled-back") and self.adopted == ended
+    def to_adopt(self) -> tuple[int, T | None]:
+        """The number and the value of the release that the step "adopt" is about."""
+        if self.former is not None and self._former_step() == "adopt":
+            return self.former.release.number, self._former_model
+        return self.number, self.value()
+
+    def _former_step(self) -> Step | None:
+        if self.former is None:
+            return None
+        if self._is_ended_by(self.former):
+            return "undo"
+        is_due = self._former_model is not None and self.former.verdict == "passed"
+        return "adopt" if is_due else None
+
+    def _is_ended_by(self, reports: ReportTable) -> bool:
+        """Whether the adopted release has to be undone because of these reports or their release.
+
+        Releases are taken back from the newest to the oldest, and a node can miss a withdrawal.
+        """
+        release = reports.release
+        is_withdrawn = 0 < release.withdraws <= self.adopted < release.number
+        return is_withdrawn or (reports.failed and self.adopted == release.number)
 
     def note_judged(self, comparison: Comparison | None, now_s: float) -> Finding | None:
         """Store a comparison, or None if there are no validation rows. Returns what to report, if
@@ -262,9 +292,13 @@ class Rollout[T]:
         change = round(comparison.change * THOUSAND)
         return Finding(self.release.id, self.slice, comparison.worse, change)
 
-    def note_done(self, step: Step) -> None:
-        """The release was adopted or undone."""
-        self.adopted = self.number if step == "adopt" else 0
+    def note_done(self, step: Step, resumed: int = 0) -> None:
+        """A release was adopted or undone.  resumed: the earlier one that an undo returns to."""
+        if step == "undo":
+            self.adopted = resumed
+            return
+        self.adopted, _ = self.to_adopt()
+        self._former_model = None
 
     @property
     def _place(self) -> int:

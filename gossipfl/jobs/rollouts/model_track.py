@@ -1,9 +1,9 @@
 """Releases of models: first used for predictions only, then merged into the trained model."""
 
+from collections import deque
 from functools import partial
 from typing import Final
 
-import numpy as np
 import trio
 
 from gossipfl.cluster.privacy.ledger import Budget
@@ -28,6 +28,9 @@ from gossipfl.runtime.state.saved import Kept
 LEAVING_MAX_S: Final = 15.0
 # Name in the store: the difference that undoes a release.
 LEAP: Final = "release-leap"
+# The same with the number of each release below it. Each takes as much memory as the model.
+EARLIER: Final = "release-earlier"
+EARLIER_MAX: Final = 3
 # Likewise the number of reports, if the cluster hides rows but has no ledger.
 REPORTED: Final = "release-reports"
 
@@ -48,14 +51,18 @@ class ModelTrack(Track[Vector]):
         self._checkpoints = model.checkpoints
         self._evaluate = partial(context.job.task.judge_release, model.training.learner)
         self._run_blocking = context.run_blocking
-        self._leap = unpack_floats(context.saved.kept.get(LEAP, b""))
+        self._leap: bytes = context.saved.kept.get(LEAP, b"")
+        self._earlier: deque[tuple[int, bytes]] = deque(
+            context.saved.kept.get(EARLIER, ()), EARLIER_MAX
+        )
         self._leaving_s: float | None = None
         self._progress.release = self._rollout.adopted
 
     def keeps_from(self, neighbour: Neighbour) -> bool:
         """Whether not to mix with this neighbour: its model or ours is about to jump."""
-        if self._leaving_s is not None:
+        if self._leaving_s is not None and self.moves:
             return True
+        self._leaving_s = None  # the release can fail or be withdrawn during the wait
         return self._distribution.is_apart(neighbour.id, trio.current_time())
 
     @property
@@ -132,19 +139,24 @@ class ModelTrack(Track[Vector]):
         """Merge the release into the model, or remove it again."""
         self._leaving_s = None
         replica = self._mixer.replica
+        resumed = 0
         if step == "adopt":
-            model = self._rollout.value()
+            _, model = self._rollout.to_adopt()
             assert model is not None
-            self._leap = model - replica.parameters
-            replica.shift(self._leap)
+            if self._rollout.adopted:
+                self._earlier.append((self._rollout.adopted, self._leap))
+            leap = model - replica.parameters
+            replica.shift(leap)
+            self._leap = pack_floats(leap)
         else:
-            replica.shift(-self._leap)
-            self._leap = np.zeros(0, np.float32)
-        self._progress.release = self._rollout.number if step == "adopt" else 0
+            replica.shift(-unpack_floats(self._leap))
+            resumed, self._leap = self._earlier.pop() if self._earlier else (0, b"")
+        self._rollout.note_done(step, resumed)
+        self._progress.release = self._rollout.adopted
         # In one transaction with the rollout's state, so that a restart cannot repeat the jump.
         self._checkpoints.write_model()
-        self._journal.put(Kept(LEAP, pack_floats(self._leap)))
-        self._rollout.note_done(step)
+        self._journal.put(Kept(LEAP, self._leap))
+        self._journal.put(Kept(EARLIER, tuple(self._earlier)))
 
 
 def _report_budget(context: JobContext) -> Budget | None:
