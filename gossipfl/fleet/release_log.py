@@ -5,7 +5,7 @@ from typing import Final, Protocol
 
 from attrs import evolve, frozen
 
-from gossipfl.fleet.releases import PHASES, HeldRelease, describe_votes
+from gossipfl.fleet.releases import PHASES, HeldRelease
 from gossipfl.fleet.timeline import Timeline
 from gossipfl.fleet.view import ReleaseStep
 
@@ -17,7 +17,7 @@ _STEPS: Final = {
     "withdrawn": (PHASES["withdrawn"], "taken back"),
     "ended": ("has ended, because the model got new columns or settings", "ended"),
 }
-_RESULTS: Final = [result for result, _ in _STEPS.values()]
+_ORDER: Final = [*_STEPS]
 _UNVOTED: Final = HeldRelease(0, "")
 
 
@@ -57,14 +57,14 @@ class ReleaseLog:
         """All devices report the same step, and some have more of its votes."""
         steps = self._timeline.releases
         result, word = _STEPS[phase]
-        voters = len(voted.accepting) + len(voted.refusing)
-        step = ReleaseStep(now_s, release, result, describe_votes(voted), voters)
+        text = f"{release.capitalize()} {result}{voted.votes and f' ({voted.votes})'}"
+        step = ReleaseStep(now_s, release, phase, text, voted.voters)
         last = next((each for each in reversed(steps) if each.release == release), None)
-        if last is None or result not in _RESULTS[: _RESULTS.index(last.result) + 1]:
+        if last is None or _ORDER.index(phase) > _ORDER.index(last.phase):
             steps.append(step)
             self._timeline.mark(now_s, "release", f"{release} {word}")
-        elif last.result == result and voters > last.voters:
+        elif last.phase == phase and step.voters > last.voters:
             steps[steps.index(last)] = evolve(step, time_s=last.time_s)
         else:
             return
-        self._log.emit("fleet.release", release=release, result=phase, text=step.text)
+        self._log.emit("fleet.release", release=release, result=phase, text=text)

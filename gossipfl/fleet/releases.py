@@ -5,8 +5,6 @@ from typing import Final
 
 from attrs import frozen
 
-from gossipfl.common.listing import first_names
-
 PHASES: Final = {
     "fetching": "is on its way",
     "waiting": "waits for its turn",
@@ -18,14 +16,13 @@ PHASES: Final = {
     "rolled-back": "was worse, and was taken back",
     "withdrawn": "was taken back by the operator",
 }
-VOTERS_SHOWN: Final = 8
 
 
 @frozen
 class HeldRelease:
     """number, phase: of the newest release.  withdraws, adopted: see `Release` and `Rollout`.
 
-    accepting, refusing: the devices that have voted.  effect: see `describe_effect`.
+    votes: who has voted how, and the effect on the error.  voters: their number.
     """
 
     number: int
@@ -33,9 +30,8 @@ class HeldRelease:
     is_settings: bool = False
     withdraws: int = 0
     adopted: int = 0
-    accepting: tuple[str, ...] = ()
-    refusing: tuple[str, ...] = ()
-    effect: str = ""
+    votes: str = ""
+    voters: int = 0
 
     def name(self, number: int) -> str:
         """The vitals of a device do not say which release was withdrawn."""
@@ -56,13 +52,6 @@ def describe_held(releases: Iterable[HeldRelease]) -> str:
             parts.append(f"{each.name(each.adopted)} is in use")
         parts.append(f"{each.name(each.subject)} {PHASES.get(each.phase, each.phase)}")
     return "; ".join(parts)
-
-
-def describe_votes(release: HeldRelease) -> str:
-    """Such as "accepted by attic; the error fell by 12 %", or ""."""
-    votes = {"accepted": release.accepting, "found worse": release.refusing}
-    parts = [f"{verb} by {first_names(x, VOTERS_SHOWN)}" for verb, x in votes.items() if x]
-    return "; ".join(filter(None, [*parts, release.effect]))
 
 
 def describe_effect(change: float | None, *, is_share: bool) -> str:

@@ -27,8 +27,7 @@ TEXT_MAX: Final = 200
 PAGE_MAX: Final = 500
 # A command that is cut would be wrong, so a longer question is not sent.
 QUESTION_MAX: Final = 2000
-# All that a release with the most stages needs.
-VOTERS_MAX: Final = 192
+VOTES_MAX: Final = 1200
 # First bytes of the id of a manifest.
 TASK_BYTES: Final = 4
 # Persian, Indic scripts and emoji need these joiners.
@@ -139,7 +138,7 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     words = report.words[:LISTED_MAX]
     # Apart from the rows, in which 0.12 would take a further field for a question.
     ended = {each.name: _pack_ended(each.ended, has_days) for each in machines if each.ended}
-    releases = [attrs.astuple(_checked_release(*attrs.astuple(each))) for each in report.releases]
+    releases = [*map(attrs.astuple, report.releases)]
     more = [report.title, report.releases_alarms, report.withholds_alarms, ended, releases]
     while more and not more[-1]:
         more.pop()
@@ -178,21 +177,20 @@ def decode_report(packed: bytes) -> DeviceReport:
             title=readable(more[0]).replace("/", "-") if more and "" in names else "",
             releases_alarms=more[1:2] == [True],
             withholds_alarms=more[2:3] == [True],
-            releases=tuple(_checked_release(*each) for each in more[4][:2]) if more[4:] else (),
+            releases=tuple(_release(*each) for each in more[4][:2]) if more[4:] else (),
         )
 
 
-def _checked_release(*fields: Any) -> HeldRelease:
-    number, phase, is_settings, withdraws, adopted, accepting, refusing, effect, *_ = fields
+def _release(*fields: Any) -> HeldRelease:
+    number, phase, is_settings, withdraws, adopted, votes, voters, *_ = fields
     return HeldRelease(
         number=int(number),
         phase=readable(phase),
         is_settings=bool(is_settings),
         withdraws=int(withdraws),
         adopted=int(adopted),
-        accepting=tuple(map(readable, accepting[:VOTERS_MAX])),
-        refusing=tuple(map(readable, refusing[:VOTERS_MAX])),
-        effect=readable(effect),
+        votes=readable(votes, VOTES_MAX),
+        voters=int(voters),
     )
 
 

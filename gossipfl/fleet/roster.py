@@ -152,11 +152,6 @@ class Roster:
         device = self._devices.get(member)
         return device is not None and device.is_silent
 
-    def release_of(self, member: Id) -> int:
-        """The number of the newest model release that the device has, or 0."""
-        device = self._devices.get(member)
-        return (device and device.vitals.release) or 0
-
     def held_model(self, member: Id) -> HeldRelease | None:
         """The newest model release of the device."""
         device = self._devices.get(member)
@@ -331,10 +326,8 @@ class Roster:
         if device is None:
             return
         if device.heard_s is None:
-            self._log.emit("member.joined", peer=device.name, by=None)
-            self.timeline.mark(signed_s, "joined", device.name)
-            device.joined_s = signed_s
-        if device.heard_s is None or device.heard_s < signed_s:
+            self._note_life(device, signed_s)
+        elif device.heard_s < signed_s:
             device.heard_s = signed_s
             self.revision += 1
         # Vitals name a neighbour before its record arrives.

@@ -309,18 +309,14 @@ class DeviceView:
 class ReleaseStep:
     """time_s: Unix time at which the viewer learnt of it.  release: such as "release 4".
 
-    result: such as "was adopted".  votes: see `describe_votes`.  voters: their number.
+    phase: see `ReleaseLog`.  voters: the number of those in the text.
     """
 
     time_s: float
     release: str
-    result: str
-    votes: str = ""
-    voters: int = 0
-
-    @property
-    def text(self) -> str:
-        return f"{self.release.capitalize()} {self.result}{self.votes and f' ({self.votes})'}"
+    phase: str
+    text: str
+    voters: int
 
 
 @frozen(kw_only=True)

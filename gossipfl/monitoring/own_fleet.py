@@ -34,7 +34,6 @@ from gossipfl.jobs.running import RunningJob
 from gossipfl.monitoring.machines.machine import Machine
 from gossipfl.monitoring.machines.machines import Machines
 from gossipfl.monitoring.teaching.service import Teaching
-from gossipfl.monitoring.vitals_report import VitalsReport
 from gossipfl.runtime.event_reader import EventReader, day_of
 from gossipfl.sources.lessons.store_problems import store_problems
 from gossipfl.tasks.live.predictions import Prediction
@@ -77,21 +76,11 @@ class ShownNode(Protocol):
     async def call(self, name: str, body: bytes) -> object: ...
 
 
-class MonitoredNode(Protocol):
-    """The parts of a running node that its page and its MQTT entities show."""
-
-    context: JobContext
-    peers: Peers
-    jobs: list[RunningJob]
-    machines: Machines
+class MonitoredNode(ShownNode, Protocol):
+    """A running node, whose MQTT entities need all of its teaching."""
 
     @property
     def teaching(self) -> Teaching: ...
-
-    @property
-    def vitals_report(self) -> VitalsReport: ...
-
-    async def call(self, name: str, body: bytes) -> object: ...
 
 
 @attrs.frozen

@@ -30,10 +30,9 @@ from gossipfl.monitoring.page.call_routes import call_routes
 from gossipfl.monitoring.page.curve_routes import MachinePast, curve_routes
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.messages import Routes
-from gossipfl.monitoring.page.outflow_routes import outflow_routes
 from gossipfl.monitoring.page.profile_routes import profile_routes
-from gossipfl.monitoring.page.sensor_routes import sensor_routes
 from gossipfl.monitoring.page.server import NoteGuess, PageServer
+from gossipfl.monitoring.page.steering_routes import change_route, outflow_routes
 from gossipfl.monitoring.teaching.service import Teaching
 from gossipfl.runtime.gate import WhenReady
 from gossipfl.runtime.observer import Observer
@@ -99,7 +98,9 @@ class OwnPage:
                 calls=calls if _can_be_tried(agent) else None,
             ).routes()
             answers = SensorAnswers(agent.machines)
-            routes = {**routes, **calls, **sensor_routes(answers.replace, answers.deny)}
+            routes = {**routes, **calls}
+            for path, act in (("/replace-sensor", answers.replace), ("/deny-sensor", answers.deny)):
+                routes["POST", path] = change_route(act, "name", "column", "sensor")
             note_guess = guess_reporter(agent.context.observer)
             self._server.show(routes, note_guess)
             try:

@@ -122,7 +122,8 @@ def test_a_report_has_256_machines_and_one_with_an_alarm_is_never_left_out():
 
 def test_a_new_definition_ends_the_release_once_no_device_has_it():
     roster = Roster("home", Observer())
-    held = DeviceReport(releases=(HeldRelease(5, "rolled-back", adopted=4, refusing=("pi1",)),))
+    failed = HeldRelease(5, "rolled-back", adopted=4, votes="found worse by pi1", voters=1)
+    held = DeviceReport(releases=(failed,))
     for name in ("pi1", "pi2"):
         roster.note_admitted(name.encode(), Device(name))
         roster.note_report(name.encode(), decode_report(encode_report(held)), 1.0)

@@ -132,6 +132,7 @@ class Rollout[T]:
         self.release: Release | None = None
         self.signed = b""
         self.adopted = 0
+        self.reports: ReportTable  # only with a release
         self.former: ReportTable | None = None
         self._former_model: T | None = None  # until it is adopted
         self.comparison: Comparison | None = None

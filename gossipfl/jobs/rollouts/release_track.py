@@ -10,6 +10,7 @@ from gossipfl.cluster.releases.comparison import Comparison
 from gossipfl.cluster.releases.distribution import Distribution, Effect
 from gossipfl.cluster.releases.reports import THOUSAND, Report
 from gossipfl.cluster.releases.rollout import Rollout, Step
+from gossipfl.common.listing import first_names
 from gossipfl.errors import Untrusted
 from gossipfl.fleet.releases import HeldRelease, describe_effect
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from gossipfl.fleet.status import ReleaseStatus, StageStatus
 
 INTERVAL_S: Final = 1.0
+VOTERS_SHOWN: Final = 8
 
 
 class Track[T]:
@@ -168,15 +170,20 @@ class Track[T]:
             return None
         reports = sorted(rollout.reports, key=lambda each: each.name)
         last_stage = max((each.finding.stage for each in reports), default=0)
+        votes = [
+            f"{verb} by {first_names(names, VOTERS_SHOWN)}"
+            for verb, is_worse in (("accepted", False), ("found worse", True))
+            if (names := [each.name for each in reports if each.finding.worse == is_worse])
+        ]
+        effect = self._describe_effect(rollout.reports.of_stage(last_stage))
         return HeldRelease(
             number=rollout.number,
             phase=rollout.phase,
             is_settings=rollout.subject == SETTINGS,
             withdraws=rollout.release.withdraws,
             adopted=rollout.adopted,
-            accepting=tuple(each.name for each in reports if not each.finding.worse),
-            refusing=tuple(each.name for each in reports if each.finding.worse),
-            effect=self._describe_effect(rollout.reports.of_stage(last_stage)),
+            votes="; ".join(filter(None, [*votes, effect])),
+            voters=len(reports),
         )
 
     def _median_change(self, reports: Iterable[Report]) -> float | None:

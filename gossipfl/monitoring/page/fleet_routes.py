@@ -8,7 +8,7 @@ import attrs
 import trio
 
 from gossipfl.errors import GossipFLError
-from gossipfl.fleet.delivery.orders import Order, parse_order
+from gossipfl.fleet.delivery.orders import parse_order
 from gossipfl.fleet.fleet import Fleet, Labelling, Steering
 from gossipfl.fleet.metrics import CONTENT_TYPE, write_metrics
 from gossipfl.fleet.timeline import Timeline
@@ -29,12 +29,7 @@ from gossipfl.monitoring.page.messages import (
 )
 from gossipfl.monitoring.page.sentence import describe_fleet
 from gossipfl.monitoring.page.static_files import HTML, read_static_files
-from gossipfl.monitoring.page.steering_routes import (
-    Accept,
-    acceptance_routes,
-    report,
-    steering_routes,
-)
+from gossipfl.monitoring.page.steering_routes import Change, change_route, report, steering_routes
 from gossipfl.monitoring.page.timeline_routes import timeline_routes
 
 # Seconds between two updates of a browser.
@@ -46,8 +41,6 @@ IDLE_S: Final = 15.0
 NOTES_MAX: Final = 200
 # Otherwise nginx would collect changes before it passes them on.
 _LIVE: Final[Headers] = (*CHANGING, ("X-Accel-Buffering", "no"))
-# Returns one sentence about what was done, and raises GossipFLError otherwise.
-_Obey = Callable[[Order], Awaitable[str]]
 # Larger than all Unix times and numbers of labels, and exact as a float.
 _NUMBER_MAX: Final = 1e11
 _Query = Mapping[str, str]
@@ -56,23 +49,18 @@ _Query = Mapping[str, str]
 class FleetRoutes:
     """The table of `PageServer.serve`. Other tables can be added to it."""
 
-    def __init__(  # noqa: PLR0913 (one keyword for each optional group of routes)
+    def __init__(
         self,
         fleet: Fleet,
         token: str,
         steering: Steering | None = None,
-        accept: Accept | None = None,
+        accept: Change | None = None,
         update_s: float = UPDATE_S,
         *,
         labelling: Labelling | None = None,
-        obey: _Obey | None = None,
-        curves: Routes | None = None,
-        answers: Routes | None = None,
-        profile: Routes | None = None,
-        outflow: Routes | None = None,
-        pictures: Routes | None = None,
-        calls: Routes | None = None,
+        obey: Change | None = None,
         timeline: Timeline | None = None,
+        **tables: Routes | None,
     ) -> None:
         """token: the server's. steering: what the page can change.
 
@@ -80,29 +68,20 @@ class FleetRoutes:
         update_s: the least time between two updates of a browser.
         labelling: takes what people say about the machines.
         obey: acknowledges and snoozes alarms.
-        curves: the route `/curves`, which only the page of a device has.  answers: its `/answers`.
-        profile: its `/profile`.
-        outflow: those about what leaves that device.  pictures: those of its cameras.
-        calls: those with which its model can be tried.
         timeline: the errors of a whole fleet over time.
+        tables: further routes, by the name under which the page asks for them; see server.js.
         """
         self._fleet = fleet
         self._update_s = update_s
         self._offers: dict[str, Routes | None] = {
             "steering": steering_routes(steering) if steering else None,
-            "normal": acceptance_routes(accept) if accept else None,
+            "normal": {("POST", "/normal"): change_route(accept)} if accept else None,
             "labels": _label_routes(labelling) if labelling else None,
             "alarms": _alarm_routes(obey) if obey else None,
-            "curves": curves,
-            "answers": answers,
-            "profile": profile,
-            "outflow": outflow,
-            "pictures": pictures,
-            "calls": calls,
             "timeline": timeline_routes(fleet, timeline) if timeline else None,
+            **tables,
         }
-        can_post = steering or accept or labelling or obey or outflow or pictures
-        self._token = token if can_post else ""
+        self._token = token if any(method == "POST" for method, _ in self.routes()) else ""
 
     def routes(self) -> Routes:
         """The handlers by method and path."""
@@ -162,7 +141,7 @@ class FleetRoutes:
         return say(status, describe_fleet(view), *CHANGING)
 
 
-def _alarm_routes(obey: _Obey) -> Routes:
+def _alarm_routes(obey: Change) -> Routes:
     """The route that acknowledges and snoozes alarms, and sets maintenance windows.
 
     The query has `name`, the machine, and the keys of `parse_order`.

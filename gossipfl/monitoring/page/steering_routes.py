@@ -7,12 +7,18 @@ from pathlib import Path
 
 import trio
 
+from gossipfl.common.json_records import to_json
 from gossipfl.errors import GossipFLError
 from gossipfl.fleet.fleet import Steering
-from gossipfl.monitoring.page.messages import Request, Response, Routes, say
+from gossipfl.monitoring.page.messages import Handler, Request, Response, Routes, as_json, say
 
 # Returns one sentence about what was done, and raises GossipFLError otherwise.
-Accept = Callable[[], Awaitable[str]]
+Change = Callable[..., Awaitable[str]]
+
+
+def change_route(change: Change, *keys: str) -> Handler:
+    """keys: those of the query whose values are the arguments. A missing one is ""."""
+    return lambda request: report(change(*(request.query.get(key, "") for key in keys)))
 
 
 def steering_routes(steering: Steering) -> Routes:
@@ -26,16 +32,23 @@ def steering_routes(steering: Steering) -> Routes:
             return await report(steering.publish(str(path)), folder)
 
     return {
-        ("POST", "/revoke"): lambda request: report(steering.revoke(request.query.get("name", ""))),
-        ("POST", "/renew"): lambda request: report(steering.renew(request.query.get("name", ""))),
+        ("POST", "/revoke"): change_route(steering.revoke, "name"),
+        ("POST", "/renew"): change_route(steering.renew, "name"),
         ("POST", "/publish"): publish,
-        ("POST", "/roll-back"): lambda _: report(steering.roll_back()),
+        ("POST", "/roll-back"): change_route(steering.roll_back),
     }
 
 
-def acceptance_routes(accept: Accept) -> Routes:
-    """The same for the page of a node."""
-    return {("POST", "/normal"): lambda _: report(accept())}
+def outflow_routes(describe: Callable[[], Awaitable[object]], change: Change) -> Routes:
+    """About what leaves a device. See `Disclosing` for both functions."""
+
+    async def show(_: Request) -> Response:
+        return as_json(to_json(await describe()))
+
+    async def disclose(request: Request) -> Response:
+        return await report(change(request.query.get("name", ""), request.query.get("key")))
+
+    return {("GET", "/outflow"): show, ("POST", "/disclose"): disclose}
 
 
 async def report(change: Awaitable[str], folder: str = "") -> Response:

@@ -63,15 +63,11 @@ class Delivery:
         known = self._published.get(GROUPS)
         return () if known is None else read_groups(known.release.settings).groups
 
-    async def offer_releases(self, neighbour: Neighbour, newest: int = 0) -> None:
-        """Send releases if too few members got them from here.
-
-        newest: the number of the model release that the neighbour has.
-        """
+    async def offer_releases(self, neighbour: Neighbour) -> None:
+        """Send releases if too few members got them from here."""
         await self._ask(neighbour)
-        for subject, published in [*self._published.items()]:
-            if subject != MODEL or published.release.number > newest:
-                await self._offer(neighbour, published)
+        for published in [*self._published.values()]:
+            await self._offer(neighbour, published)
 
     async def take(self, neighbour: Neighbour, message: KnownRelease | ReleaseUpdate) -> None:
         """Note what a member has, and fetch a newer release. Raises Untrusted."""

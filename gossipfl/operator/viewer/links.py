@@ -249,8 +249,7 @@ class Links:
             if isinstance(message, Vitals):
                 await self._delivery.send_renewal(neighbour)
             if isinstance(message, Vitals | KnownDefinition | DefinitionUpdate | KnownRelease):
-                newest = self._roster.release_of(neighbour.id)
-                await self._delivery.offer_releases(neighbour, newest)
+                await self._delivery.offer_releases(neighbour)
             if isinstance(message, Refusal):
                 return
             message = await neighbour.receive()

@@ -210,6 +210,18 @@ def test_nodes_with_different_adopted_releases_pause_their_exchanges() -> None:
     assert not other.distribution.is_apart(one.reporter.id, wire.now_s)
 
 
+def test_a_release_that_a_newcomer_can_no_longer_get_pauses_no_exchange() -> None:
+    wire, one, newcomer = pair()
+    withdrawal, signed = CLUSTER.withdrawal(3, 2)
+    one.rollout.take(signed, withdrawal)
+    one.rollout.note_done("undo", resumed=1)
+    wire.do(one, one.distribution.announce_adoption())
+    wire.settle()
+    assert newcomer.rollout.number == 3
+    assert not one.distribution.is_apart(newcomer.reporter.id, wire.now_s)
+    assert not newcomer.distribution.is_apart(one.reporter.id, wire.now_s)
+
+
 def test_parts_are_requested_from_another_neighbour_after_a_timeout() -> None:
     wire, one, other = pair()
     wire.do(one, one.distribution.publish(SIGNED, CONTENT))

@@ -127,6 +127,17 @@ def test_a_withdrawal_undoes_the_release_that_it_names(withdraws: int, due: str 
     assert (rollout.phase, rollout.step(0)) == ("withdrawn", due)
 
 
+@pytest.mark.parametrize(("withdraws", "due"), [(1, None), (2, "adopt")])
+def test_a_passed_release_outlasts_later_ones_unless_it_is_withdrawn(withdraws, due) -> None:
+    rollout = rollout_of(FIRST[0])
+    hear(rollout, [*FIRST, *SECOND])
+    newer, signed, content = CLUSTER.release(number=2, model=2.0)
+    rollout.take(signed, newer, content)
+    withdrawal, signed = CLUSTER.withdrawal(3, withdraws)
+    rollout.take(signed, withdrawal)
+    assert rollout.step(0) == due
+
+
 def test_only_newer_releases_replace_the_present_one() -> None:
     rollout = rollout_of(FIRST[0])
     newer, signed, content = CLUSTER.release(number=2, model=2.0)

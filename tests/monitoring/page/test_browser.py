@@ -16,8 +16,8 @@ from gossipfl.learning.verdicts import Gain, Helped
 from gossipfl.monitoring.disclosing import Choice, Overview
 from gossipfl.monitoring.page.fleet_routes import FleetRoutes
 from gossipfl.monitoring.page.messages import Request, Routes, Send, Stream
-from gossipfl.monitoring.page.outflow_routes import outflow_routes
 from gossipfl.monitoring.page.server import PageServer
+from gossipfl.monitoring.page.steering_routes import outflow_routes
 from gossipfl.tasks.live.predictions import Prediction
 from tests.monitoring.page.browser import PROGRAM, open_browser
 from tests.monitoring.page.client import serving

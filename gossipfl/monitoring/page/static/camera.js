@@ -47,9 +47,7 @@ export class Cameras {
     if (!found) return false;
     this.all = new Map(found.cameras.map((each) => [each.name, Object.assign(this.all.get(each.name) ?? new Camera(this), each)]));
     arrange(this.list, [...this.all.values()].map(({ element }) => element));
-    const kept = JSON.stringify(found.cameras.map(({ kept_ms }) => kept_ms));
-    if (kept !== this.kept) this.onNews();
-    this.kept = kept;
+    if (isNew(this, found.cameras.map(({ kept_ms }) => kept_ms))) this.onNews();
     await this.draw();
     return true;
   }

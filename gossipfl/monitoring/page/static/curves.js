@@ -4,7 +4,7 @@ import { timeTicks } from "./axes.js";
 import { Bar, SPANS_S } from "./bar.js";
 import { Chart, GUTTER, redrawWith } from "./chart.js";
 import { isPast } from "./day.js";
-import { arrange, button, html, setText } from "./elements.js";
+import { arrange, button, html, isNew, setText } from "./elements.js";
 import { alarmsOf } from "./events.js";
 import { followGestures } from "./gestures.js";
 import { get, offers } from "./server.js";
@@ -153,9 +153,7 @@ export class Curves {
     this.sensors = sensors;
     this.drawOverlay();
     const rules = JSON.stringify(alarms.map(({ rule }) => rule));
-    const records = JSON.stringify(alarms.map(({ record }) => record));
-    if (records !== this.records) this.expectNews(REFRESH_S[0] + 2);
-    this.records = records;
+    if (isNew(this, alarms.map(({ record }) => record))) this.expectNews(REFRESH_S[0] + 2);
     if (event?.since_s !== this.event?.since_s || rules !== this.rules) {
       this.readAt = -Infinity;
       if (event && this.canReorder()) {

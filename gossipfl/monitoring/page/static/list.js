@@ -5,7 +5,7 @@ import { arrange, find, html, isNew, prose, setText } from "./elements.js";
 import { drawTrend } from "./trend.js";
 import { NONE, bytes, moment, percent, seen, traffic } from "./words.js";
 
-const rows = new Map();
+let rows = new Map();
 
 /**
  * Shows these devices in this order.
@@ -13,10 +13,8 @@ const rows = new Map();
  * usual: the version that most of them have. isLater: times have to be written again.
  */
 export function showList(devices, selected, usual, isLater) {
-  const names = new Set(devices.map((device) => device.name));
-  for (const name of rows.keys()) if (!names.has(name)) rows.delete(name);
+  rows = new Map(devices.map(({ name }) => [name, rows.get(name) ?? new Row(name)]));
   for (const device of devices) {
-    if (!rows.has(device.name)) rows.set(device.name, new Row(device.name));
     const row = rows.get(device.name);
     const state = [device, device.name === selected, usual];
     if (isLater || state.some((value, part) => value !== row.shown[part])) row.show(...state);
@@ -62,11 +60,9 @@ class Row {
     this.element.dataset.condition = device.condition;
     this.element.classList.toggle("stale", !device.is_current);
     this.element.classList.toggle("selected", isSelected);
-    if (isSelected) this.link.setAttribute("aria-current", "true");
-    else this.link.removeAttribute("aria-current");
+    this.link.ariaCurrent = isSelected ? "true" : null;
     const problem = device.problem || device.advice;
-    if (problem !== this.problemText) this.problem.replaceChildren(...prose(problem).filter(Boolean));
-    this.problemText = problem;
+    if (isNew(this.problem, problem)) this.problem.replaceChildren(...prose(problem).filter(Boolean));
     setText(this.state, device.condition + (device.hides_alarms ? ", alarms hidden" : ""));
     this.element.classList.toggle("hides-alarms", device.hides_alarms);
     setText(this.heard, seen(device));

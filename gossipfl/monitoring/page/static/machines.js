@@ -97,8 +97,7 @@ class Row {
 
   show(device, isSelected, isHidden) {
     this.element.classList.toggle("selected", isSelected);
-    if (isSelected) this.link.setAttribute("aria-current", "true");
-    else this.link.removeAttribute("aria-current");
+    this.link.ariaCurrent = isSelected ? "true" : null;
     const { condition, predictions, alarms, silences, fault, reading_s } = device;
     const heard = condition === "silent" || !predictions.length ? seen(device) : "";
     if (!isNew(this, [device.is_current, predictions, alarms, silences, fault, device.answer, device.hides_alarms, isHidden, condition, heard, isPast(reading_s) && reading_s, knownClasses(), dayStart()])) return;

@@ -115,10 +115,8 @@ function drawLink(points, from, to) {
   const straight = 1 - (0.6 * Math.hypot(start.x - end.x, start.y - end.y)) / (2 * RADIUS_MAX);
   const bend = (a, b) => (((a + b) / 2) * straight).toFixed(1);
   const path = `M${start.x.toFixed(1)} ${start.y.toFixed(1)}Q${bend(start.x, end.x)} ${bend(start.y, end.y)} ${end.x.toFixed(1)} ${end.y.toFixed(1)}`;
-  const line = svg("path", { d: path, class: "link" });
+  const line = svg("path", { d: path, class: "link", "data-from": from, "data-to": to });
   line.classList.toggle("to-seed", [start, end].some(({ condition }) => condition === "serving"));
-  line.dataset.from = from;
-  line.dataset.to = to;
   return line;
 }
 

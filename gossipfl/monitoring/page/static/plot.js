@@ -1,7 +1,7 @@
 // Draws a few lines, or classes, over moments that need not be evenly spaced.
 
 import { gutterOf, gutterOfNames, timeTicks, valueScale, withoutWild } from "./axes.js";
-import { svg } from "./elements.js";
+import { html, svg } from "./elements.js";
 import { shorten } from "./words.js";
 
 // Pixels for the values at the left, and for the moments below.
@@ -21,8 +21,8 @@ export function plotLines(lines, frame, least = []) {
   const y = (value) => bottom - (bottom - EDGE) * Math.min(1, Math.max(0, (value - scale.low) / (scale.high - scale.low)));
   const gutter = Math.max(GUTTER, gutterOf(scale));
   const { x, marks } = axis(frame, gutter);
-  const levels = scale.ticks.map(([value, text]) => level(y(value), text.replace("-", "−"), gutter, frame));
-  const paths = Object.entries(lines).map(([name, line]) => svg("path", { class: name, d: trace(frame.moments, line, x, y) }));
+  const levels = scale.ticks.map(([value, text]) => drawLevel(y(value), text.replace("-", "−"), gutter, frame.width));
+  const paths = Object.entries(lines).map(([name, line]) => svg("path", { class: name, d: trace(frame.moments, line, x, y, pauseOf(frame.moments)) }));
   const wild = Object.values(lines).flatMap((line) => markWild(frame.moments, line, scale, x, y));
   return picture(frame, levels.flat(), marks, paths, wild);
 }
@@ -56,16 +56,23 @@ export function plotClasses({ classes, measured, predicted }, frame) {
   }));
   const ends = [[gutter, "start", "earlier"], [frame.width, "end", "newest"]];
   const marks = ends.map(([x, anchor, text]) => svg("text", { x, y: frame.height - 5, "text-anchor": anchor }, text));
-  return picture(frame, shown.flatMap((code) => level(y(code), name(code), gutter, frame)), marks, svg("path", { class: "cells", d: truths.join("") }), dots);
+  return picture(frame, shown.flatMap((code) => drawLevel(y(code), name(code), gutter, frame.width)), marks, svg("path", { class: "cells", d: truths.join("") }), dots);
+}
+
+/** keys: the text for each class of the style sheet. */
+export function caption(title, keys) {
+  const legend = Object.entries(keys).map(([key, text]) => html("span", { "data-key": key }, text));
+  return html("figcaption", {}, title, html("span", { class: "keys more" }, legend));
 }
 
 function picture({ width, height, label }, ...parts) {
   return svg("svg", { class: "plot", viewBox: `0 0 ${width} ${height}`, height, role: "img", "aria-label": label }, ...parts);
 }
 
-function level(y, text, gutter, { width }) {
+/** A line across a plot, with its text at the left. */
+export function drawLevel(y, text, left, right) {
   const at = Math.round(y) + 0.5;
-  return [svg("line", { x1: gutter, x2: width, y1: at, y2: at }), svg("text", { x: gutter - 7, y: at + 4, "text-anchor": "end" }, text)];
+  return [svg("line", { x1: left, x2: right, y1: at, y2: at }), svg("text", { x: left - 7, y: at + 4, "text-anchor": "end" }, text)];
 }
 
 /** The place of a moment, and the texts below the picture. */
@@ -85,10 +92,13 @@ function axis({ width, height, moments, isDated }, gutter) {
   return { x, marks: ticks.filter(fits).map(([moment, text]) => svg("text", { x: x(moment), y: height - 5, "text-anchor": "middle" }, text)) };
 }
 
-/** A single point is a dot, because the ends of lines are round. */
-function trace(moments, values, x, y) {
+function pauseOf(moments) {
   const steps = moments.slice(1).map((moment, place) => moment - moments[place]).sort((a, b) => a - b);
-  const pause = PAUSE_STEPS * steps[steps.length >> 1] || Infinity;
+  return PAUSE_STEPS * steps[steps.length >> 1] || Infinity;
+}
+
+/** A single point is a dot, because the ends of lines are round.  pause: a longer one breaks the line. */
+export function trace(moments, values, x, y, pause = Infinity) {
   return values.map((value, place) => {
     if (value === null) return "";
     const point = `${x(moments[place]).toFixed(1)} ${y(value).toFixed(1)}`;

@@ -2,6 +2,7 @@
 
 import { gutterOf, gutterOfNames, hourScale, valueScale, withoutWild } from "./axes.js";
 import { html, svg } from "./elements.js";
+import { caption, drawLevel } from "./plot.js";
 import { shorten, taughtTimes } from "./words.js";
 
 // Pixels of the picture, and around its curves.
@@ -17,11 +18,7 @@ export function drawProfile(profile, width) {
   const { input, target, alone, sentence } = profile;
   const keys = { ...(alone ? { together: "with the cluster", alone: "alone" } : { together: "its answer" }), own: "its own rows" };
   return [
-    html(
-      "figcaption", {},
-      html("strong", {}, `${target.name} over ${input.name}`),
-      html("span", { class: "keys more" }, Object.entries(keys).map(([key, text]) => html("span", { "data-key": key }, text))),
-    ),
+    caption(html("strong", {}, `${target.name} over ${input.name}`), keys),
     plot(profile, width),
     html("p", {}, sentence),
     html("p", { class: "more" }, "Any other inputs have typical values of its own rows. The lines are answers, not measurements."),
@@ -50,10 +47,7 @@ function plot(profile, width) {
   return svg(
     "svg", { class: "plot", viewBox: `0 0 ${width} ${height}`, height, role: "img", "aria-label": sentence },
     svg("rect", { class: "own", x: x(own_range[0]), y: TOP, width: Math.max(2, x(own_range[1]) - x(own_range[0])), height: bottom - TOP }),
-    scale.ticks.flatMap(([answer, text]) => [
-      svg("line", { x1: left, x2: right, y1: y(answer), y2: y(answer) }),
-      svg("text", { x: left - 7, y: y(answer) + 4, "text-anchor": "end" }, text.replace(/^-/, "−")),
-    ]),
+    scale.ticks.flatMap(([answer, text]) => drawLevel(y(answer), text.replace(/^-/, "−"), left, right)),
     ticks.filter((_, place) => !isCrowded || place % 2 === 0).map(([reading, text]) => {
       const middle = Math.min(x(reading), width - (LETTER * text.length) / 2);
       return svg("text", { x: middle, y: bottom + 15, "text-anchor": "middle" }, text.replace(/^-/, "−"));

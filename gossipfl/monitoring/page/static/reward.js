@@ -1,9 +1,9 @@
 // The top of a device's own page: its gain, its profile, its answers beside the measurements, and its errors over time.
 
 import { redrawWith } from "./chart.js";
-import { find, html, prose } from "./elements.js";
+import { find, html, isNew, prose } from "./elements.js";
 import { capitalise, headingOf } from "./gain.js";
-import { plotClasses, plotLines } from "./plot.js";
+import { caption, plotClasses, plotLines } from "./plot.js";
 import { drawProfile } from "./profile.js";
 import { get, offers } from "./server.js";
 import { INVITE } from "./words.js";
@@ -16,7 +16,6 @@ const words = html("div", { class: "words" });
 const figure = html("figure", { class: "profile", hidden: true });
 const targets = html("div", { class: "targets" });
 const errors = html("figure", { class: "errors" });
-let shown = "";
 let asked = "";
 let found = null;
 let profile = null;
@@ -31,9 +30,7 @@ export function showReward(device) {
     find("reward").append(words, figure, targets, errors);
     redrawWith(find("reward"), draw, new AbortController().signal);
   }
-  const content = JSON.stringify([device.gain, device.neighbours.length > 0]);
-  if (content !== shown) write(device);
-  shown = content;
+  if (isNew(words, [device.gain, device.neighbours.length > 0])) write(device);
   faultyRows = device.faulty_rows;
   read(JSON.stringify([device.gain, device.accuracy, device.error, device.validation_rows, device.rounds > 0, faultyRows]));
   readProfile();
@@ -109,7 +106,7 @@ function draw() {
     const sheet = frame(targets, found.moments, `${name}, measured and predicted, on ${found.rows}`);
     const keys = classes ? { cells: "label", predicted: "answer", wrong: "wrong" } : { measured: "measured", predicted: "predicted" };
     return html(
-      "figure", {}, caption(name, unit, keys), classes ? plotClasses(target, sheet) : plotLines({ measured, predicted }, sheet),
+      "figure", {}, caption(titleOf(name, unit), keys), classes ? plotClasses(target, sheet) : plotLines({ measured, predicted }, sheet),
       html("p", { class: "more" }, describeRows(target)),
     );
   }));
@@ -117,14 +114,9 @@ function draw() {
   const { unit, moments, together, alone } = found.errors;
   const hasTwin = alone.some((error) => error !== null);
   const sheet = frame(errors, moments, `The error over time${hasTwin ? ", together and alone" : ""}`);
-  errors.replaceChildren(caption("Error", unit, hasTwin ? { together: "together", alone: "alone" } : {}), plotLines({ alone, together }, sheet, [0]));
+  errors.replaceChildren(caption(titleOf("Error", unit), hasTwin ? { together: "together", alone: "alone" } : {}), plotLines({ alone, together }, sheet, [0]));
 }
 
-/** keys: the text for each class of the style sheet. */
-function caption(name, unit, keys) {
-  return html(
-    "figcaption", {},
-    html("span", {}, html("strong", {}, name), " ", html("span", { class: "more" }, unit ?? "")),
-    html("span", { class: "keys more" }, Object.entries(keys).map(([key, text]) => html("span", { "data-key": key }, text))),
-  );
+function titleOf(name, unit) {
+  return html("span", {}, html("strong", {}, name), " ", html("span", { class: "more" }, unit ?? ""));
 }

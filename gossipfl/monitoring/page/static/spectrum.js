@@ -3,6 +3,7 @@
 import { valueScale } from "./axes.js";
 import { GUTTER, redrawWith } from "./chart.js";
 import { html, setText, svg } from "./elements.js";
+import { drawLevel } from "./plot.js";
 
 // Pixels above the plot, for the texts below it, and for half a text at its right.
 const [TOP, FOOT, RIGHT] = [6, 20, 4];
@@ -57,10 +58,7 @@ export class Spectrum {
     const strip = (place, kind) => svg("rect", { class: kind, x: x(edge(place)), y: TOP, width: x(edge(place + 1)) - x(edge(place)), height: height - TOP - FOOT });
     const pointed = this.pointed_x === undefined ? null : nearest(centres.map(x), this.pointed_x);
     this.plot.replaceChildren(
-      ...scale.ticks.flatMap(([level, text]) => [
-        svg("line", { x1: GUTTER, x2: width, y1: y(level), y2: y(level) }),
-        svg("text", { x: GUTTER - 6, y: y(level) + 4, "text-anchor": "end" }, text.replace("-", "−")),
-      ]),
+      ...scale.ticks.flatMap(([level, text]) => drawLevel(y(level), text.replace("-", "−"), GUTTER, width)),
       ...ticks.filter((_, place) => place % every === 0).flatMap((each) => [
         svg("line", { x1: x(each), x2: x(each), y1: TOP, y2: height - FOOT + 3 }),
         svg("text", { x: x(each), y: height - 4, "text-anchor": "middle" }, this.write(each)),

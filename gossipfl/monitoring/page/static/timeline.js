@@ -2,6 +2,7 @@
 
 import { gutterOf, timeTicks, valueScale, withoutWild } from "./axes.js";
 import { svg } from "./elements.js";
+import { drawLevel, trace } from "./plot.js";
 import { NONE, clock, fixed, reading, shorten } from "./words.js";
 
 // Least pixels around the curves: for values, the newest means, the texts of marks, and times.
@@ -44,18 +45,16 @@ export function drawTimeline({ curves, marks, unit, tested_on }, width, colourOf
   const groups = placeTexts(groupMarks(marks.filter(({ time_s }) => time_s >= since_s), x), x, width);
   const above = LINE * Math.max(0, ...groups.map(({ line }) => line));
   const y = (error) => bottom - (bottom - TOP) * Math.min(1, (error - scale.low) / (scale.high - scale.low));
+  const line = (points, part) => trace(points.map((point) => point[TIME]), points.map((point) => point[part]), x, y);
   const lines = (points) => [
-    svg("path", { class: "alone", d: trace(points, ALONE, x, y) }),
-    svg("path", { class: "together", d: trace(points, TOGETHER, x, y) }),
+    svg("path", { class: "alone", d: line(points, ALONE) }),
+    svg("path", { class: "together", d: line(points, TOGETHER) }),
   ];
   const label = `The mean error went from ${began} to ${together}. Alone: ${alone}.`;
   const crowd = curves.length <= FEW ? "few" : curves.length > MANY ? "many" : "";
   return svg(
     "svg", { class: `plot ${crowd}`, viewBox: `0 ${-above} ${width} ${height + above}`, height: height + above, role: "img", "aria-label": label },
-    scale.ticks.flatMap(([error, text]) => [
-      svg("line", { x1: left, x2: right, y1: y(error), y2: y(error) }),
-      svg("text", { x: left - 6, y: y(error) + 4, "text-anchor": "end" }, unit === "%" ? `${text}%` : text),
-    ]),
+    scale.ticks.flatMap(([error, text]) => drawLevel(y(error), unit === "%" ? `${text}%` : text, left, right)),
     timeTicks({ since_s, until_s }, right - left).filter(([time_s, text]) => x(time_s) + (LETTER * text.length) / 2 < right)
       .map(([time_s, text]) => svg("text", { x: x(time_s), y: height - 4, "text-anchor": "middle" }, text)),
     shadeBetween(means, x, y),
@@ -91,14 +90,6 @@ function pointAt(points, time_s) {
   if (!before || !after) return before ?? [time_s, null, null];
   const share = (time_s - before[TIME]) / (after[TIME] - before[TIME]);
   return before.map((value, part) => (value === null || after[part] === null || part === OUTCOME ? value : value + share * (after[part] - value)));
-}
-
-function trace(points, part, x, y) {
-  return points.map((point, place) => {
-    if (point[part] === null) return "";
-    const spot = `${x(point[TIME]).toFixed(1)} ${y(point[part]).toFixed(1)}`;
-    return place && points[place - 1][part] !== null ? `L${spot}` : `M${spot}h0`;
-  }).join("");
 }
 
 /** The error that the cluster saves, and that it adds. As in the table, a difference that can be chance has no colour. */

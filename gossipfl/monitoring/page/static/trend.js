@@ -4,13 +4,8 @@ import { svg } from "./elements.js";
 
 /** A line in a box of the given size. Without at least two values, an empty box. */
 export function drawTrend(values, width, height, label) {
-  const picture = svg("svg", { viewBox: `0 0 ${width} ${height}`, class: "trend" });
-  if (label) {
-    picture.setAttribute("role", "img");
-    picture.setAttribute("aria-label", label);
-  } else {
-    picture.setAttribute("aria-hidden", "true");
-  }
+  const meaning = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };
+  const picture = svg("svg", { viewBox: `0 0 ${width} ${height}`, class: "trend", ...meaning });
   if (values.length < 2) return picture;
   const [low, high] = range(values);
   const edge = 2;
