@@ -77,10 +77,13 @@ def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
     # Privacy dictates layers and settings of the shared model, but not of what stays on the device.
     is_private = manifest.promises_privacy and schema.is_tabular
     tuned = TUNED_FOR_CLASSES if schema.classes else TUNED_FOR_VALUES
+    has_channels = schema.has_log_windows and not schema.has_measured_target
+    has_channels &= manifest.standardises and manifest.basis == "identity"
     return Recipe(
         settings=TrainingSettings(**tuned) if is_private else manifest.training,
         pieces=tuple(manifest.pieces().columns.tolist()),
         table=basis if isinstance(basis, Pieces) else None,
+        channels=schema.width if has_channels else 0,
         groups=groups if manifest.basis == "identity" else 0,
         has_prior=is_private or _has_prior(manifest),
         is_private=is_private,

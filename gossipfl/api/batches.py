@@ -139,7 +139,13 @@ def as_rows(content: Any) -> Any:
         return row
     if (rows := _as_column(content)) is None:
         return content
-    return [row if type(row) is dict else as_mapping(row) or row for row in rows]
+    return [row if type(row) is dict else _as_request(row) for row in rows]
+
+
+def _as_request(content: Any) -> Any:
+    """An entry of a batch. A data frame is the rows of one window."""
+    is_frame = hasattr(content, "to_dicts") or getattr(content, "ndim", 0) == 2
+    return as_rows(content) if is_frame else as_mapping(content) or content
 
 
 def _rows_of_pandas(frame: Any) -> list[dict[Any, Any]]:

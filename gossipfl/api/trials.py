@@ -117,6 +117,7 @@ def compare_devices(
     if not isinstance(rounds, int) or rounds < 1:
         raise ConfigError("rounds: give a whole number from 1")
     spec = read_options(TrainSpec, options)
+    spec = spec.without_overlap() if privacy else spec
     fleet = read_fleet(_paths(data) if isinstance(data, list) else find_data(data), group, spec)
     warn_caller(fleet.notes)
     cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)

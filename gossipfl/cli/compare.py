@@ -106,7 +106,9 @@ def command(
         raise ConfigError(f"{plot}: the chart is SVG; end the name with .svg")
     check_place(plot)
     paths = [Path(each.source) if isinstance(each, Arrays) else each for each in data]
-    fleet = read_fleet(data[0] if len(data) == 1 else paths, group, read_options(TrainSpec, flags))
+    spec = read_options(TrainSpec, flags)
+    spec = spec.without_overlap() if privacy else spec
+    fleet = read_fleet(data[0] if len(data) == 1 else paths, group, spec)
     for note in fleet.notes:
         print_note(escaped(note))
     cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)

@@ -12,6 +12,7 @@ import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.cleaning.increases import with_increases
+from gossipfl.data.cleaning.series import find_unread, order_series
 from gossipfl.data.cleaning.timeline import Timeline, order_all
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
@@ -76,6 +77,7 @@ class ExampleBuilder:
     _scale: Scale | None = None
     _keeps_blanks = False
     _has_labels = False
+    _divides_devices = False
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
@@ -331,14 +333,19 @@ class ExampleBuilder:
         beside: Sequence[str] = (),
         needs_target: bool = True,
         to_learn: bool = False,
+        is_followed: bool = False,
     ) -> Examples:
-        """The same with their rows. Not for NPZ files.  beside: additional columns to read."""
+        """The same with their rows. Not for NPZ files.  beside: additional columns to read.
+
+        is_followed: whether it is the log of a node, whose rows have to stay in the order of time.
+        """
         with file_errors(path):
             selection = self.selection(given)
             if selection.names is not None:
                 selection = attrs.evolve(selection, names=(*selection.names, *beside))
-            table = self._load(path, selection, given)
-            timeline = self.arranged(table, given, to_learn=to_learn)
+            builder = self if is_followed else self._for_devices()
+            table = builder._load(path, selection, given)
+            timeline = builder.arranged(table, given, to_learn=to_learn)
             del table  # it can be much longer
             return self.with_stuck(self.examples(timeline, given, needs_target=needs_target), given)
 
@@ -358,7 +365,20 @@ class ExampleBuilder:
     def _load(self, path: Path, selection: Selection, given: FileFormat) -> Table:
         from gossipfl.data.sources import load  # arrays need no readers of tables
 
-        return load(path, selection, given, self.schema.grid)[0]
+        table, _ = load(path, selection, given, self.schema.grid)
+        if self._divides_devices and (unread := find_unread(table, self.schema.step_s)):
+            selection = attrs.evolve(selection, optional=unread)
+            table, _ = load(path, selection, given, self.schema.grid)
+        return table
+
+    def _for_devices(self) -> Self:
+        """A builder for whole files, whose windows never have rows of two devices."""
+        schema = self.schema
+        is_series = schema.windowing != WHOLE_ROWS and schema.has_readings_as_inputs
+        builder = copy.copy(self)
+        # Resampling has merged the devices by then.
+        builder._divides_devices = is_series and not (schema.kinds or schema.grid)
+        return builder
 
     def read_inputs(self, path: Path, given: FileFormat, scale: Scale | None) -> Inputs:
         """The examples of a file for predictions, in its order; see `inputs`."""
@@ -373,7 +393,9 @@ class ExampleBuilder:
         with file_errors(path):
             # Without windows and a grid, a model was trained on single rows.
             every_row = schema.windowing.length == 1 and schema.grid is None
-            return self.inputs(self.load_inputs(path, given, every_row=every_row), given, scale)
+            builder = self._for_devices()
+            table = builder.load_inputs(path, given, every_row=every_row)
+            return builder.inputs(table, given, scale)
 
     def inputs(self, table: Table, given: FileFormat, scale: Scale | None) -> Inputs:
         """An example for each row of the table, or for each row at which a window ends."""
@@ -415,6 +437,8 @@ class ExampleBuilder:
 
     def _ordered(self, table: Table, given: FileFormat) -> tuple[Timeline, IndexArray]:
         schema = self.schema
+        if self._divides_devices:
+            return order_series(table, tuple(given.own(schema.target, schema)))
         return signal_timeline(table, schema, given) if schema.is_signal else order_all(table)
 
     def with_increases(self, timeline: Timeline, given: FileFormat) -> Timeline:

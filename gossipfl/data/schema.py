@@ -368,6 +368,11 @@ class Schema:
         return bool(self.row_columns) and not is_computed
 
     @property
+    def has_log_windows(self) -> bool:
+        """Whether an example is several successive rows of a log."""
+        return self.windowing.length > 1 and self.has_readings_as_inputs
+
+    @property
     def has_single_rows(self) -> bool:
         """Whether each example is one row of a table, which shares no reading with another."""
         return self.is_tabular and self.windowing == Windowing()

@@ -18,6 +18,8 @@ IntValidator = Callable[[object, "attrs.Attribute[int]", int], None]
 LENGTH_MAX = 65_536
 # Samples a second of any signal.
 RATE_MAX_HZ = 100_000_000
+# The default stride of a log grows if its windows would have more numbers than this.
+OVERLAPPING_CELLS = 2**24
 
 
 def _from(low: int) -> IntValidator:
@@ -75,6 +77,11 @@ class Windowing:
             round(speed * n) for n in (self.length, self.stride, self.horizon)
         )
         return attrs.evolve(self, length=max(1, length), stride=max(1, stride), horizon=horizon)
+
+    def overlapping(self, cells: int = 0) -> Windowing:
+        """The windows that keep each label of a log with this many readings, as memory allows."""
+        stride = 1 + cells * self.length // OVERLAPPING_CELLS
+        return attrs.evolve(self, stride=min(stride, self.stride))
 
     def count(self, rows: int) -> int:
         """Number of examples in this number of rows."""

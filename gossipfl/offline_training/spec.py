@@ -92,10 +92,13 @@ class TrainSpec(ModelSpec):
         own = self.rounds or self.hidden or self.model or self.start
         is_default = not (own or self.models) and can_combine(manifest)
         is_ensemble = is_default and manifest.schema.is_tabular
-        is_head = manifest.schema.has_features and manifest.is_least_squares
+        # The rows of a window are as correlated as extracted features, so steps learn slowly.
+        is_correlated = manifest.schema.has_features or _is_window_regression(manifest)
+        is_head = is_correlated and manifest.is_least_squares
         # One ridge regression would ignore the settings of steps.
         steps = self.chosen(options_of(TrainingFields).keys() - {"class_weights"})
         solves = steps == {"optimizer": "ridge"} or (is_head and not steps)
+        is_wide = _is_wide_regression(manifest) or _is_window_regression(manifest)
         return TrainingLength(
             is_solved=solves and not (self.epochs or self.rounds or self.start),
             epochs=self.epochs,
@@ -103,10 +106,16 @@ class TrainSpec(ModelSpec):
             patience=self.patience,
             validation=self.validation,
             models=None if is_ensemble else self.models or 1,
-            tries_line=is_ensemble or (is_default and _is_wide_regression(manifest)),
+            tries_line=is_ensemble or (is_default and is_wide),
             refits_small=is_default,
             sensitivity=self.sensitivity,
         )
+
+
+def _is_window_regression(manifest: "Manifest") -> bool:
+    """Whether values are predicted from the windows of a log."""
+    schema = manifest.schema
+    return schema.has_log_windows and has_plain_outputs(schema) and not schema.classes
 
 
 def _is_wide_regression(manifest: "Manifest") -> bool:

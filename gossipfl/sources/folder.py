@@ -461,7 +461,9 @@ class Folder:
                 file.failing = False
                 try:
                     path = self.path / name
-                    self._builder.read_examples(path, given=self.format, needs_target=False)
+                    self._builder.read_examples(
+                        path, self.format, needs_target=False, is_followed=True
+                    )
                 except DataError as error:
                     self.note_verdict(name, str(error), is_refused=True)
             if not file.failing:
@@ -506,7 +508,11 @@ class Folder:
                 return Arrival(with_order_note(rows, self.schema))
         else:
             examples = self._builder.read_examples(
-                path, given=self.format, needs_target=file.has_labels, to_learn=True
+                path,
+                given=self.format,
+                needs_target=file.has_labels,
+                to_learn=True,
+                is_followed=True,
             )
             arrival = self._take_whole(examples, file.whole)
             if file.has_labels and self._is_supervised and self.schema.grid is None:

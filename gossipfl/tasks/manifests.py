@@ -121,6 +121,8 @@ def manifest_for(
     """The manifest of a new model for this schema. Raises ConfigError."""
     is_private = bool(cluster.privacy)
     file = spec.model
+    if is_private and spec.stride is None:
+        schema = _without_overlap(schema)
     is_head = schema.has_features and task_of(schema).is_supervised
     hidden = () if is_private or is_head else (fitter_of(schema).default_units,)
     layers = perceptron(() if spec.linear else spec.hidden or hidden)
@@ -177,7 +179,7 @@ def continued_manifest(
     training = TrainingSettings() if is_private else old.training  # noised steps have their own
     parts = _shared(cluster)
     if is_private:
-        parts |= {"schema": attrs.evolve(old.schema, independent=True)}
+        parts |= {"schema": attrs.evolve(_without_overlap(old.schema), independent=True)}
     with explained():
         return attrs.evolve(
             old,
@@ -189,6 +191,15 @@ def continued_manifest(
             seed=spec.seed,
             **parts,
         )
+
+
+def _without_overlap(schema: Schema) -> Schema:
+    """Under privacy, a row may be in only one window. A model is the same at any stride."""
+    windowing = schema.windowing
+    if windowing.horizon:  # no stride helps
+        return schema
+    stride = max(windowing.stride, windowing.length)
+    return attrs.evolve(schema, windowing=attrs.evolve(windowing, stride=stride))
 
 
 def _features(like: Path | Arrays | None, spec: ModelSpec, cluster: ClusterSpec) -> set[str]:
@@ -229,13 +240,19 @@ def _training(
         chosen |= {"class_weights": balanced_weights(examples, len(schema.classes))}
     if is_private:
         return TrainingSettings(**chosen)
-    clipped = {"clip_norm": VALUES_CLIP_NORM} if schema.target_scale else {}
+    is_clipped = schema.target_scale and chosen.get("optimizer") != "ridge"
+    clipped = {"clip_norm": VALUES_CLIP_NORM} if is_clipped else {}
     if schema.has_features and task_of(schema).is_supervised:
         return _head_training(spec, schema, chosen, clipped)
     if _takes_pixels(schema) and "optimizer" not in chosen:
         from gossipfl.tasks.pictures import CNN_TRAINING
 
         return TrainingSettings(**{**clipped, **CNN_TRAINING, **chosen})
+    has_windows = schema.has_log_windows and task_of(schema).is_supervised
+    if spec.linear and has_windows and clipped and "optimizer" not in chosen:
+        rate = min(HEAD_STEP_OF_VALUES / schema.inputs, TrainingSettings().learning_rate)
+        steady = {"learning_rate": rate, "weight_decay": HEAD_DECAY}
+        return TrainingSettings(**{**clipped, **steady, **chosen})
     suits = schema.is_tabular or not task_of(schema).is_supervised
     is_tuned = suits and not chosen.keys() - {"class_weights"}
     tuned = fitter_of(schema).tuned_training if is_tuned else {}

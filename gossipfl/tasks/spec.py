@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Final, Literal, Self
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.common.class_files import is_shared_name, shared_name
 from gossipfl.common.limits import PIECES_MAX
@@ -67,7 +67,9 @@ class ReadingSpec:
     )
     window: int = setting(1, "Number of successive rows that form one example.")
     stride: int | None = setting(
-        None, "Number of rows from the start of one window to the next.  [default: --window]"
+        None,
+        "Number of rows from the start of one window to the next.  [default: 1 for a log; "
+        "--window for a fast signal, and with differential privacy]",
     )
     window_label: Literal["last", "majority"] = setting(
         "last", "Row that sets the class of a window: the last one, or the majority of all."
@@ -116,6 +118,11 @@ class ReadingSpec:
         usual = self._own_windowing()
         return self.task.windowing(usual) if self.task else usual
 
+    def without_overlap(self) -> Self:
+        """These options with the default stride of differential privacy."""
+        is_free = self.stride is None and self.window > 1 and self.task is None
+        return evolve(self, stride=self.window) if is_free else self
+
     def _own_windowing(self) -> "Windowing":
         from gossipfl.data.windows import Windowing
 
@@ -150,6 +157,7 @@ class ReadingSpec:
             kinds=kinds_of(self.kind),
             front_end=self.wanted_extractor,
             has_window="window" in self.given,
+            is_stride_free=self.stride is None,
             windowing=self._own_windowing(),
             plugin=self.plugin,
         )

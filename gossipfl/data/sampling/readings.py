@@ -76,7 +76,9 @@ class Readings:
         """
         self.known = KnownRows() if known is None else known
         held_max = math.ceil(rows_max * min(1.0, HELD_ROOM * validation))
-        self._splitter = Splitter(validation, seed, self.known, blind=blind)
+        self._splitter = Splitter(
+            validation, seed, self.known, blind=blind, is_supervised=is_supervised
+        )
         # Under privacy, no class may decide whether another row is kept.
         keeps_rare = is_supervised and not blind
         quota = ClassQuota(rows_max, self._splitter.rng("quota")) if keeps_rare else None

@@ -2,6 +2,8 @@
 
 Each row stays on its side permanently: in any file that contains it, however long the file becomes,
 and after restarts. An example is held back if all its rows are, and used for training if none is.
+The inputs of a window do not show the labels of its earlier rows, so there only the rows count that
+it adds to the window before it.
 Of the rows of a first start, a supervised task holds back the newest; see `block.py`.
 """
 
@@ -63,7 +65,15 @@ class Correction:
 class Splitter:
     """Chooses the rows to hold back, and remembers them."""
 
-    def __init__(self, share: float, seed: bytes, known: KnownRows, *, blind: bool = False) -> None:
+    def __init__(
+        self,
+        share: float,
+        seed: bytes,
+        known: KnownRows,
+        *,
+        blind: bool = False,
+        is_supervised: bool = False,
+    ) -> None:
         """share: of the rows to hold back.  seed: random seed of this node.
 
         blind: choose without regard to classes. Otherwise one row could change the side of many
@@ -73,6 +83,7 @@ class Splitter:
         self._share = share
         self._seed = seed
         self._blind = blind
+        self._is_supervised = is_supervised
         self._block = Block(share)
         # Class -> its number of recordings in this run, and of those that are held back.
         self._wholes = defaultdict[int, list[int]](lambda: [0, 0])
@@ -114,7 +125,16 @@ class Splitter:
         assert origin.start is not None
         seed = int.from_bytes(self._digest(f"file {name}"), "little")
         places = origin.start + np.arange(len(origin.lines))
-        return held_stretches(places, origin.windowing, self._share, seed)
+        rows = self._deciding(origin).windowing.rows
+        return held_stretches(places, origin.windowing, rows, self._share, seed)
+
+    def _deciding(self, origin: Origin) -> Origin:
+        """The same examples, with only the rows that decide their side."""
+        windowing = origin.windowing
+        has_own_label = self._is_supervised and windowing.label == "last" and not windowing.horizon
+        if not has_own_label or windowing.reach == 1:
+            return origin
+        return attrs.evolve(origin, windowing=attrs.evolve(windowing, length=windowing.stride))
 
     def _draw(
         self, arrival: Arrival, rng: np.random.Generator, block_share: float | None
@@ -168,16 +188,17 @@ class Splitter:
         # Without times, keys consist of file name and line number.
         keys = self._line_keys(origin.lines, name) if origin.keys is None else origin.keys
         memories = self.known.find(keys)
-        own = self._held_in_series(origin, name) if drawn is None else origin.cover(drawn[1])
+        deciding = self._deciding(origin)
+        own = self._held_in_series(origin, name) if drawn is None else deciding.cover(drawn[1])
         held_back = own
         if correction is not None:  # a corrected row stays on its side
-            held_back = held_back & ~origin.cover(np.flatnonzero(correction.was_known))
-            held_back |= origin.cover(np.flatnonzero(correction.was_held))
+            held_back = held_back & ~deciding.cover(np.flatnonzero(correction.was_known))
+            held_back |= deciding.cover(np.flatnonzero(correction.was_held))
         held_back = np.where(memories.known, memories.held_back, held_back)
-        inside = origin.share(held_back)
+        inside = deciding.share(held_back)
         to_train = inside == 0
-        to_judge = inside == origin.windowing.rows
-        if drawn is not None:
+        to_judge = inside == deciding.windowing.rows
+        if drawn is not None and deciding is origin:
             # The new choice applies to examples of which no row is remembered with another side.
             changed = origin.share(held_back != own) > 0
             for side, examples in ((to_train, drawn[0]), (to_judge, drawn[1])):
@@ -206,22 +227,25 @@ class Splitter:
         return hashlib.blake2b(self._seed + purpose.encode(), digest_size=SEED_BYTES).digest()
 
 
-def held_stretches(places: Places, windowing: Windowing, share: float, seed: int) -> Mask:
+def held_stretches(
+    places: Places, windowing: Windowing, rows: int, share: float, seed: int
+) -> Mask:
     """The rows of a series to hold back, by their positions only.
 
     So it does not matter how many rows arrive at a time.
 
     One random stretch in each of several equal parts of the series, long enough for whole windows.
+    rows: the number that an example needs on its side.
     """
     if not share:
         return np.zeros(len(places), np.bool_)
-    if windowing.rows == 1:
-        length = 1.0
-        every = 1 / share
-    else:
-        moved = float(STRETCH * windowing.reach * windowing.stride)
-        length = moved + windowing.rows - 1
-        every = max(moved / share, length)
+    moved = np.ones(len(places))
+    if windowing.rows > 1:
+        moved *= windowing.reach * windowing.stride
+        # The first parts are shorter, so that a young log gets test rows too.
+        moved[places >= STRETCH * moved / share] *= STRETCH
+    length = moved + rows - 1
+    every = np.maximum(moved / share, length)
     part = np.floor_divide(places, every)
     drawn = mixed(part.astype(np.int64).astype(np.uint64) ^ np.uint64(seed))
     start = part * every + (drawn >> np.uint64(11)) * 2.0**-53 * (every - length)

@@ -32,6 +32,7 @@ class Choices:
     empty_class: the class of rows whose label is empty. "": none. None: the file decides.
     front_end: of long windows. With "none", a fast signal gets no window either.
     has_window: whether the user has chosen the window, even if that has one row.
+    is_stride_free: whether a log gets the default stride, because the user has chosen none.
     windowing: the user's, before a task has adapted it to the rows of a log.
     plugin: name of an installed task, or "".
     more_classes: those of other devices, which the file lacks.
@@ -55,6 +56,7 @@ class Choices:
     rare: str = ""
     front_end: Wanted = "none"
     has_window: bool = False
+    is_stride_free: bool = False
     windowing: Windowing = attrs.field(factory=Windowing)
     plugin: str = ""
     more_classes: tuple[str, ...] = ()

@@ -125,7 +125,7 @@ def nothing_to_learn(
     remedies = []
     if forecast and rows >= FORECAST_ROWS:
         window = min(FORECAST_WINDOW, rows // 10)
-        remedies.append(f"--window {window} --stride 1 --horizon 1 forecasts it from its own past")
+        remedies.append(f"--window {window} --horizon 1 forecasts it from its own past")
     if any(finding.kind == "time" for finding in findings):
         remedies.append("--clock day learns from the time of day")
         remedies.append("for a drift, add a column with the hours since the start")

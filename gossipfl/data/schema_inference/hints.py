@@ -99,8 +99,9 @@ def find_hints(
             )
     series = _series(timeline, findings) if in_windows else ""
     if series:
+        whose = "windows" if is_one_source or schema.grid else "the windows of a node"
         yield (
-            f"rows with the same time have different {series}, and windows mix them: keep one "
+            f"rows with the same time have different {series}, and {whose} mix them: keep one "
             f"with --where {quote(f'{series}=NAME')}"
         )
     elif is_one_source and (series := _taking_turns(findings)):

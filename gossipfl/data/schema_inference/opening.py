@@ -45,9 +45,14 @@ def open_file(
 
 def arrange(table: Table, given: FileFormat, *, independent: bool = False) -> Timeline:
     """All rows in order, without the codes for missing readings. Units stay as they are."""
+    return order(without_codes(table, given, independent=independent))
+
+
+def without_codes(table: Table, given: FileFormat, *, independent: bool = False) -> Table:
+    """The rows of `arrange` in their given order."""
     codes = FileFormat(columns=given.columns, missing=given.missing)
     table = without_rare_units(table) if independent else table
-    return order(without_sentinels(with_durations(table), None, codes, guess=not independent))
+    return without_sentinels(with_durations(table), None, codes, guess=not independent)
 
 
 def survey_file(path: Path, given: FileFormat = PLAIN) -> tuple[Finding, ...]:

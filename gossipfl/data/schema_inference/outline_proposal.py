@@ -52,7 +52,7 @@ class OutlineProposer:
     ) -> None:
         self.outline = outline
         self.named = tuple(targets)
-        self.windowing = windowing
+        self.windowing = windowing.overlapping() if choices.is_stride_free else windowing
         self.choices = choices
 
     @classmethod

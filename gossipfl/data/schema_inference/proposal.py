@@ -15,6 +15,7 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.cleaning.channels import TIME, counting, describe_channels
 from gossipfl.data.cleaning.increases import with_increases
 from gossipfl.data.cleaning.pace import describe_rate
+from gossipfl.data.cleaning.series import order_series
 from gossipfl.data.cleaning.survey import FIXED_POSITION, MANY_TEXTS, Finding, survey
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.format import FileFormat
@@ -54,7 +55,7 @@ from gossipfl.data.schema_inference.hints import (
     rising_targets,
     zone_hints,
 )
-from gossipfl.data.schema_inference.opening import arrange, grid_of
+from gossipfl.data.schema_inference.opening import arrange, grid_of, without_codes
 from gossipfl.data.schema_inference.rows import find_label, with_whole_signals
 from gossipfl.data.schema_inference.signals import Signal, find_signal
 from gossipfl.data.signals.choice import spread_over
@@ -167,6 +168,10 @@ class Proposer:
             schema = attrs.evolve(schema, kinds=[each for each in kinds.items() if each[0] in read])
         if not self.is_series:
             schema = self._with_extractor(schema, timeline)
+        is_log = schema.has_log_windows and not (signal and signal.is_sure)
+        if is_log and self.choices.is_stride_free:
+            cells = len(timeline.table) * schema.width
+            schema = attrs.evolve(schema, windowing=schema.windowing.overlapping(cells))
         builder = builder_of(schema)
         rows, _ = builder.kept_rows(whole if increases else timeline, given, to_learn=True)
         found = Proposal(schema, findings, builder.examples(rows, given), kinds=kinds)
@@ -223,7 +228,9 @@ class Proposer:
 
     def arranged(self, table: Table) -> Timeline:
         """All rows in order."""
-        return arrange(table, self.given)
+        if self.is_series or self.windowing == WHOLE_ROWS:
+            return arrange(table, self.given)
+        return order_series(without_codes(table, self.given), self.targets)[0]
 
     def followed_kinds(self, kinds: Mapping[str, ColumnKind]) -> Mapping[str, ColumnKind]:
         """The kinds by which diagnostics are left out and totals become increases.

@@ -7,11 +7,16 @@ from datetime import UTC, datetime, tzinfo
 from http import HTTPStatus
 from typing import Any, Final, NamedTuple
 
+import numpy as np
+
 from gossipfl.common.limits import CALL_BYTES_MAX
 from gossipfl.common.local_time import timestamp
 from gossipfl.common.suggestion import suggest
 from gossipfl.data.cells.times import parse_single
+from gossipfl.data.cleaning.timeline import order_all
+from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.sampling.origin import DATED_FROM_S
+from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
 from gossipfl.jobs.calls.limits import BATCH_MAX, EXPLAINED_MAX, TEXT_MAX, Document, Refusal, is_id
 from gossipfl.jobs.calls.nested import flatten_row
@@ -131,8 +136,26 @@ def _as_rows(readings: Any) -> list[Document]:
     if isinstance(readings, dict):
         return [readings]
     if isinstance(readings, list) and readings and all(isinstance(row, dict) for row in readings):
-        return readings
+        return _in_order(readings)
     raise Refusal("readings", 'give them by name, as in {"readings": {"flow": 8.2}}')
+
+
+def _in_order(rows: list[Document]) -> list[Document]:
+    """The rows of a window by their times, if all have one."""
+    key = time_key(rows[0]) if len(rows) > 1 else None
+    if key is None:
+        return rows
+    try:
+        times = np.array([read_time(row, key, UTC) for row in rows])
+    except KeyError, Refusal:  # it is a reading, such as the seconds in an oven
+        return rows
+    if (np.diff(times) >= 0).all():
+        return rows
+    # Local times go back when summer time ends, and `order_all` knows that.
+    is_utc = not has_local_time({"time": rows[0][key]})
+    clock = Column(name=key, kind="times", values=times, utc=is_utc)
+    _, places = order_all(Table(source="", columns=(clock,), lines=np.arange(len(rows))))
+    return [rows[place] for place in np.argsort(places, kind="stable")]
 
 
 def _flatten(

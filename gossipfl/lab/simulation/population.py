@@ -80,11 +80,14 @@ def split_rows(
     share: float,
     seed: int,
     logged: Dataset | None = None,
+    *,
+    by_group: bool = False,
 ) -> Rows:
     """Reserve `share` of the rows for validation, and the same number for a test if `test` is None.
 
     With a share of 0, the rows that the nodes train on are used for both.
     logged: the same rows for the errors, if screening has limited values.
+    by_group: whether each group gives its newest rows, which suits windows that overlap.
     Raises DataError if too few rows remain.
     """
     logged = logged or data
@@ -92,24 +95,42 @@ def split_rows(
         return Rows(train=data, validation=logged, test=test or logged, groups=groups)
     rng = stream(seed, "split")
     kept = np.arange(len(data))
+    devices = groups if by_group else None
     if test is None:
-        kept, held = _reserve(data, kept, share, rng)
+        kept, held = _reserve(data, kept, share, rng, devices)
         test = logged.take(held)
-    kept, held = _reserve(data, kept, share, rng)
+    kept, held = _reserve(data, kept, share, rng, devices)
     chosen = None if groups is None else groups[kept]
     return Rows(train=data.take(kept), validation=logged.take(held), test=test, groups=chosen)
 
 
 def _reserve(
-    data: Dataset, places: IndexArray, share: float, rng: np.random.Generator
+    data: Dataset, places: IndexArray, share: float, rng: np.random.Generator, groups: Groups | None
 ) -> tuple[IndexArray, IndexArray]:
     """Divide the rows with these indices: (the remaining ones, the reserved ones)."""
     # A copy of all features takes long.
     light = data.with_features(np.empty((len(data), 1), np.float32), ("",)).take(places)
-    kept, held = draw_validation(light, share, rng)
+    if groups is None:
+        kept, held = draw_validation(light, share, rng)
+    else:
+        kept, held = _newest_of_each(groups[places], share, data.reach)
     if not kept.size or not held.size:
         raise DataError("too few rows for validation: use more rows or a larger share")
     return places[kept], places[held]
+
+
+def _newest_of_each(groups: Groups, share: float, reach: int) -> tuple[IndexArray, IndexArray]:
+    """Like `draw_validation`. A group keeps all its rows if fewer would remain than it gives."""
+    is_kept = np.ones(len(groups), np.bool_)
+    is_held = np.zeros(len(groups), np.bool_)
+    for name in np.unique(groups):
+        rows = np.flatnonzero(groups == name)
+        count = round(share * len(rows))
+        remaining = len(rows) - count - (reach - 1)
+        if 0 < count <= remaining:
+            is_kept[rows[remaining:]] = False
+            is_held[rows[-count:]] = True
+    return np.flatnonzero(is_kept), np.flatnonzero(is_held)
 
 
 class Population:

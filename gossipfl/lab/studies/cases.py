@@ -179,7 +179,8 @@ def _rows_of_devices(
     names = [device.name for device, _, _ in parts]
     usable = _screen(spec, manifest, readings, groups, nodes, names)
     readings = usable.rows
-    rows = _split_devices(usable, tested, spec)
+    overlaps = task.is_supervised and schema.has_log_windows and readings.reach > 1
+    rows = _split_devices(usable, tested, spec, by_group=overlaps)
     if spec.cluster.start is None:
         manifest = rescaled(manifest, readings, spec.learning, spec.cluster)
     if task.trial is None:
@@ -189,9 +190,14 @@ def _rows_of_devices(
     return manifest, attrs.evolve(rows, trial=trial)
 
 
-def _split_devices(usable: Usable, test: Dataset | None, spec: SimulationSpec) -> Rows:
+def _split_devices(
+    usable: Usable, test: Dataset | None, spec: SimulationSpec, *, by_group: bool
+) -> Rows:
     groups = usable.groups
-    rows = split_rows(usable.rows, test, groups, spec.held_back, spec.learning.seed, usable.logged)
+    seed = spec.learning.seed
+    rows = split_rows(
+        usable.rows, test, groups, spec.held_back, seed, usable.logged, by_group=by_group
+    )
     assert groups is not None
     assert rows.groups is not None
     if len(np.unique(rows.groups)) < len(np.unique(groups)):

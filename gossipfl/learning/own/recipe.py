@@ -16,6 +16,7 @@ class Recipe:
 
     pieces: the column of each piece. Pieces are the last inputs, after the columns themselves.
     table: computes them. None unless the inputs are standardised columns of one row.
+    channels: number of inputs in each row of a standardised window of a log. 0 for other models.
     groups: number of scales that the inputs owe to the cluster, see `groups_of`. 0 without any.
     has_prior: whether the shared model has the weight decay of `prior_decay`.
     first_scale: see `Sequential.initial`.
@@ -29,6 +30,7 @@ class Recipe:
     settings: TrainingSettings
     pieces: tuple[int, ...] = ()
     table: Pieces | None = None
+    channels: int = 0
     groups: int = 0
     has_prior: bool = False
     first_scale: float = 1.0

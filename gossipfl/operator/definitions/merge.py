@@ -67,6 +67,9 @@ def next_schema(present: Schema | None, needs: Needs, options: Options, named: S
         if new == present and not named:
             return present
         named = {*named, "kind"}  # a switch can have become a number
+    at_present_stride = evolve(new.windowing, stride=present.windowing.stride)
+    if at_present_stride == present.windowing and named.isdisjoint({"window", "stride"}):
+        new = evolve(new, windowing=present.windowing)  # a default must not change a cluster
     if is_row_model(present) and is_row_model(new):
         new = _continued(present, new, named)
     elif named.isdisjoint({*OF_SCHEMA, *OF_PIECES, "privacy"}) and not schema_changes(present, new):

@@ -7,6 +7,8 @@ inputs for missing readings. `fitting.py` converts a model for these.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from attrs import evolve
+
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.vocabulary.names import name_key
@@ -65,7 +67,8 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
             *map(name_key, cluster.row_names)
         ]:
             yield f"its channels are {_listed(model.row_names)}, not {_listed(cluster.row_names)}"
-    if (model.windowing, model.dimensions) != (cluster.windowing, cluster.dimensions):
+    windowing = evolve(model.windowing, stride=cluster.windowing.stride)  # it changes no answer
+    if (windowing, model.dimensions) != (cluster.windowing, cluster.dimensions):
         yield f"its examples are {model.shape} from {model.windowing}, not {cluster.windowing}"
     elif model.extractor != cluster.extractor:
         yield _extractors(model, cluster)

@@ -120,7 +120,7 @@ def _steps_ahead(
     if step_s is None:
         raise DataError(
             f"{source}: --ahead needs a row every six hours, or more often. Sessions need columns "
-            "for start and end. --window 7 --stride 1 --horizon 1 forecasts the next row instead"
+            "for start and end. --window 7 --horizon 1 forecasts the next row instead"
         )
     return max(1, round(choices.ahead_h * 3600 / step_s)), step_s
 

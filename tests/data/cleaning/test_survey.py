@@ -53,7 +53,7 @@ def test_quantities_and_categories_are_recognised(tmp_path, name, cells, kind):
 def test_a_single_sensor_is_predicted_from_its_past(tmp_path):
     path = tmp_path / "readings.csv"
     path.write_text("time,temp\n" + "".join(f"{600 * i},{i % 9}.5\n" for i in range(300)))
-    with pytest.raises(DataError, match="--window 24 --stride 1 --horizon 1 forecasts it"):
+    with pytest.raises(DataError, match="--window 24 --horizon 1 forecasts it"):
         infer_schema(path, "temp")
     proposal = propose_schema(path, ("temp",), Windowing(length=24, stride=1, horizon=1))
     assert len(proposal.examples.dataset) == 276
@@ -103,7 +103,7 @@ def test_windows_of_several_rooms_and_rare_classes_are_remarked_on(tmp_path):
     ]
     path.write_text("\n".join(["time,room,temp,frost", *lines]) + "\n")
     mixed, rare = propose_schema(path, ("frost",), Windowing(length=3)).hints
-    assert "have different room, and windows mix them" in mixed
+    assert "have different room, and the windows of a node mix them" in mixed
     assert "96.7% of the rows have the same frost" in rare
 
 

@@ -28,6 +28,7 @@ from gossipfl.learning.own.unmet.probes import (
     draw_between,
     draw_probes,
     draw_ranges,
+    draw_windows,
     quantiles_of,
 )
 from gossipfl.learning.own.unmet.rare import (
@@ -137,9 +138,13 @@ def _distil(
             probes = probes[:0]
     elif table is not None and elsewhere.has_gaps:
         probes = draw_probes(sample.features, table, quantiles_of(table))
+    elif recipe.channels and elsewhere.has_gaps and elsewhere.has_company:
+        probes = draw_windows(sample.features, recipe.channels)
     can_bend = not is_linear(sample.spec)
     base_table = recipe.table if recipe.has_base(sample.spec) else None
-    pupil = _Pupil(sample, weights, is_rare, can_bend, base_table, can_refit(sample.spec, recipe))
+    is_refitted = can_refit(sample.spec, recipe)
+    is_window = recipe.channels > 0
+    pupil = _Pupil(sample, weights, is_rare, can_bend, base_table, is_refitted, is_window)
     if shared is not None:
         own = pupil.learn(own, shared, probes, np.ones_like(is_rare), drawn)
     for teacher in elsewhere.former:
@@ -203,6 +208,7 @@ class _Pupil:
     can_bend: bool
     table: Pieces | None
     is_refitted: bool
+    is_window: bool
 
     def learn(
         self,
@@ -220,7 +226,14 @@ class _Pupil:
             if self.table is not None and asked and not knows_values(teacher, sample, asked):
                 return own
             return keep_values(
-                own, teacher, sample, asked, probes, can_bend=self.can_bend, between=between
+                own,
+                teacher,
+                sample,
+                asked,
+                probes,
+                can_bend=self.can_bend,
+                between=between,
+                is_window=self.is_window,
             )
         if self.table is not None and sample.spec.loss == "cross-entropy":
             is_known = is_known & find_known(teacher, sample, drawn, self.is_rare)

@@ -40,6 +40,17 @@ def draw_probes(own: Float32Array, table: Pieces, quantiles: Float32Array) -> Fl
     return np.concatenate([draw_ranges(own, table, quantiles), unmet[:KEPT]])
 
 
+def draw_windows(own: Float32Array, channels: int) -> Float32Array:
+    """f32[m, inputs]: own windows f32[n, inputs], moved to levels that the device has not met."""
+    rng = np.random.default_rng(0)
+    windows = own[rng.integers(len(own), size=2 * KEPT)].reshape(2 * KEPT, -1, channels)
+    levels = np.clip(rng.standard_normal((2 * KEPT, 1, channels), np.float32), -REACH, REACH)
+    moved = (windows - windows.mean(1, keepdims=True) + levels).reshape(2 * KEPT, -1)
+    readings = own.reshape(-1, channels)
+    is_unmet = ((levels < readings.min(0)) | (levels > readings.max(0))).any((1, 2))
+    return np.asarray(moved[is_unmet][:KEPT])
+
+
 def draw_between(own: Float32Array, table: Pieces) -> Float32Array:
     """f32[n - 1, inputs]: the middles of the successive rows f32[n, inputs]."""
     readings = own[:, : len(table.knots)]

@@ -23,6 +23,8 @@ TRUSTED_SHARE: Final = 0.3
 # In deviations of the own values. Further from their level, an own answer is only a guess.
 REACH: Final = 4.0
 PENALTY: Final = 1e-4
+# A window has about as many inputs as there are probes, and these show only its level.
+WINDOW_PENALTY: Final = 1e-1
 # A hinge begins two deviations beyond this number of extreme readings, so it discloses no row.
 BORDER_ROWS: Final = 10
 HINGES_MAX: Final = 8
@@ -45,6 +47,7 @@ def keep_values(
     *,
     can_bend: bool,
     between: Float32Array | None = None,
+    is_window: bool = False,
 ) -> Term:
     """The own model, moved at each row as far as two estimates both ask.
 
@@ -89,7 +92,8 @@ def keep_values(
         return own
     further = Term.sum([shared, _hinges(sample, features)]) if can_bend else shared
     kept = [sample.features] if between is None else [sample.features, between]
-    return _close(gaps, gap / noise.mean(), own, further, kept, features)
+    penalty = WINDOW_PENALTY if is_window else PENALTY
+    return _close(gaps, gap / noise.mean(), own, further, kept, features, penalty)
 
 
 def _curve_of_others(
@@ -138,6 +142,7 @@ def _close(
     further: Term,
     kept: list[Float32Array],
     drawn: Float32Array,
+    penalty: float,
 ) -> Term:
     """Add the gaps f64[n, outputs] at the drawn rows f32[n, inputs], and nothing at the kept ones.
 
@@ -148,7 +153,7 @@ def _close(
     counts = [len(values) - len(drawn), len(drawn)]
     wanted = np.concatenate([np.zeros((counts[0], gaps.shape[1])), gaps])
     weights = np.repeat(np.divide([weight, 1], counts), counts)
-    regression = regress(values, wanted, weights, np.zeros(len(values), np.bool_), [PENALTY])
+    regression = regress(values, wanted, weights, np.zeros(len(values), np.bool_), [penalty])
     slopes, heads = np.hsplit(regression.coefficients[0].T, [drawn.shape[1]])
     of_own = own.heads[:, own.heads.any(0)]
     heads[:, : of_own.shape[1]] += of_own
