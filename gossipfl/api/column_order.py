@@ -42,6 +42,7 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
     not rule that order out.
     examples: [n, ...], raw readings.  scale: of each input of a row.
     """
+    schema = schema.with_history(0.0)
     is_table = not (isinstance(schema.columns, int) or schema.extractor)
     has_rows = examples.ndim > 1 and examples.shape[-1] in (schema.width, schema.readings)
     if not (is_table and has_rows and examples.size and examples.dtype.kind in "iuf"):
@@ -110,7 +111,8 @@ def _distances(rows: Array, schema: Schema, scale: Scale | None) -> Float64Array
     numbers = [places[0] for rule, places in lanes if rule.kind == "number"]
     measured = [place for place in numbers if scale.is_measured(place)]
     medians = _medians(sample[:, measured])[:, None]
-    apart = np.abs(medians - offsets - scale.mean) * scale.inverse_deviation
+    present = slice(schema.width)
+    apart = np.abs(medians - offsets - scale.mean[present]) * scale.inverse_deviation[present]
     distances[np.ix_(measured, measured)] = apart[:, measured]
     return distances
 

@@ -52,6 +52,7 @@ class _Shared1(TypedDict, total=False):
     basis: Any
     front_end: Literal["full", "small", "none"] | None
     pieces: int | None
+    history: bool | None
     quantise: Literal["none", "int8"] | None
     optimizer: Literal["sgd", "adam", "adamw", "ridge"] | None
     learning_rate: float | None

@@ -110,7 +110,7 @@ class Model:
     ) -> None:
         self.trained = trained
         self.classes = trained.manifest.schema.classes
-        self.inputs = trained.readable_schema.row_names
+        self.inputs = trained.readable_schema.present_names
         self.validation = validation
         self._given = given.after(trained.known)
         self.judged = self._answers.scored

@@ -57,8 +57,8 @@ def with_local_inputs(readings: Any, model: UsableModel) -> Any:
     if not (isinstance(model, TrainedModel) and model.is_local):
         return readings
     base = model.cluster_inputs
-    base = base and base.readable(model.known.texts)
-    local = model.readable_schema
+    base = base and base.readable(model.known.texts).with_history(0.0)
+    local = model.readable_schema.with_history(0.0)
     if base is not None and base.names == local.names:
         return readings
     numbers = readings
@@ -107,7 +107,7 @@ def read_readings(
         return read_named(named, schema, given, scale)
     found: Any = recorded(readings) or readings
     names = getattr(found, "columns", ())
-    features = schema.readable(given.known.texts).row_names
+    features = schema.readable(given.known.texts).present_names
     if features != schema.row_columns and set(features) <= set(names):
         found = found[list(features)]  # such as the features that `gossipfl.read` returns
     elif is_panel(found, schema) or _has_only_channels(found, schema):
@@ -121,6 +121,15 @@ def read_readings(
     if isinstance(found, Path):
         read = partial(read_inputs, found, schema, scale=scale)
         return _told(read_matched(read, found, schema, given, note=warn_of_doubt))
+    inputs = _read_array(found, schema.with_history(0.0), given, scale, has_names=bool(len(names)))
+    if schema.history_s:  # arrays have no times
+        return evolve(inputs, values=np.pad(inputs.values, ((0, 0), (0, schema.history_width))))
+    return inputs
+
+
+def _read_array(
+    found: Any, schema: Schema, given: FileFormat, scale: Scale | None, *, has_names: bool
+) -> Inputs:
     examples = found.examples if isinstance(found, Arrays) else stacked(found, schema)
     source = "the readings"
     is_long = False
@@ -144,7 +153,7 @@ def read_readings(
     if not len(examples):
         examples = np.empty((0, schema.inputs), np.float32)
     inputs = of_examples(source, flat_features(source, examples, schema, scale))
-    if not len(names):
+    if not has_names:
         check_order(examples, schema, given, scale)
     warn_caller(_other_unit(examples, schema))
     warn_caller(_without_texts(examples, schema))

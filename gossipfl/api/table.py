@@ -62,7 +62,7 @@ class Table:
 
     @property
     def inputs(self) -> tuple[str, ...]:
-        return self._learnt[0].row_names
+        return self._learnt[0].present_names
 
     @property
     def classes(self) -> tuple[str, ...]:

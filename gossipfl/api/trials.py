@@ -118,9 +118,10 @@ def compare_devices(
         raise ConfigError("rounds: give a whole number from 1")
     spec = read_options(TrainSpec, options)
     spec = spec.without_overlap() if privacy else spec
-    fleet = read_fleet(_paths(data) if isinstance(data, list) else find_data(data), group, spec)
-    warn_caller(fleet.notes)
     cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)
+    found = _paths(data) if isinstance(data, list) else find_data(data)
+    fleet = read_fleet(found, group, spec, cluster)
+    warn_caller(fleet.notes)
     protected = with_protection(fleet, cluster) if privacy or secure_aggregation else None
     return Gains(compare(fleet, rounds, protected))
 

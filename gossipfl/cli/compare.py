@@ -106,12 +106,12 @@ def command(
         raise ConfigError(f"{plot}: the chart is SVG; end the name with .svg")
     check_place(plot)
     paths = [Path(each.source) if isinstance(each, Arrays) else each for each in data]
+    cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)
     spec = read_options(TrainSpec, flags)
     spec = spec.without_overlap() if privacy else spec
-    fleet = read_fleet(data[0] if len(data) == 1 else paths, group, spec)
+    fleet = read_fleet(data[0] if len(data) == 1 else paths, group, spec, cluster)
     for note in fleet.notes:
         print_note(escaped(note))
-    cluster = ClusterSpec(privacy=privacy, secure_aggregation=secure_aggregation)
     protected = with_protection(fleet, cluster) if privacy or secure_aggregation else None
     findings = compare(fleet, rounds, protected, logs=True)
     if as_json:

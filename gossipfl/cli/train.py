@@ -9,7 +9,7 @@ import click
 from gossipfl.cli.options.fields import takes
 from gossipfl.cli.options.headings import LEARNING_SECTIONS
 from gossipfl.cli.options.shared import all_files, data_file, data_option
-from gossipfl.cli.output.plain import print_json
+from gossipfl.cli.output.plain import print_json, print_note
 from gossipfl.cli.support.addressed import SectionedAddressed
 from gossipfl.errors import ConfigError
 from gossipfl.offline_training.spec import TrainSpec
@@ -80,7 +80,7 @@ def command(
         for note in proposal.remarks:
             click.echo(f"note: {note}", err=True)
 
-    manifest, given = spec.begin(data, show)
+    manifest, given = spec.begin(data, show, print_note)
     hints += extractor_hints(data, spec, manifest.schema)
     course = spec.plan(manifest)
     test = spec.test or testing_part(data)

@@ -22,6 +22,7 @@ from gossipfl.learning.models.sequential import perceptron
 _MAY_DIFFER: Final = frozenset(
     {"columns", "recipe", "knots", "optional", "increases", "kinds", "step_s", "independent"}
     | {"classes", "empty_class", "target_scale", "input_scale", "target_units", "rare", "errors"}
+    | {"history_s"}
 )
 
 

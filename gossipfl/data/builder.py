@@ -12,7 +12,7 @@ import numpy as np
 
 from gossipfl.common.arrays import IndexArray, Mask
 from gossipfl.data.cleaning.increases import with_increases
-from gossipfl.data.cleaning.series import find_unread, order_series
+from gossipfl.data.cleaning.series import find_unread, order_series, split_series
 from gossipfl.data.cleaning.timeline import Timeline, order_all
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import PLAIN, FileFormat
@@ -43,6 +43,7 @@ from gossipfl.data.preprocessing.inputs import (
     without_readings,
 )
 from gossipfl.data.preprocessing.labels import has_words
+from gossipfl.data.preprocessing.running_means import RunningMeans
 from gossipfl.data.preprocessing.stretches import beside_signal, signal_timeline
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.endings import is_npz
@@ -53,6 +54,7 @@ from gossipfl.data.recordings.folder import has_recordings
 from gossipfl.data.resampling.settings import Resampling
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import Table, count_rows
+from gossipfl.data.transforms.history import STEPS
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.data.windows import Targets
 from gossipfl.errors import TooFewRows
@@ -78,6 +80,7 @@ class ExampleBuilder:
     _keeps_blanks = False
     _has_labels = False
     _divides_devices = False
+    _means: RunningMeans | None = None
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
@@ -184,6 +187,10 @@ class ExampleBuilder:
             targets = np.empty((len(known), 0))
             known = np.ones_like(known)
         unknown = self.unknown_labels(changed.table, given)
+        history = None
+        if schema.history_s:  # rows without a target move the means too
+            every = self._make_features(changed, given, self._scale)
+            history = every.values[known, schema.present_width :]
         if schema.windowing == WHOLE_ROWS and not known.all():
             unlabelled = len(known) - int(known.sum()) - unknown.total()
             if unlabelled:
@@ -195,6 +202,8 @@ class ExampleBuilder:
             targets = targets[known]
             known = known[known]
         features = make_features(changed, schema, given, self._scale)
+        if history is not None:
+            features.values[:, schema.present_width :] = history
         notes += [*other_steps(timeline, schema, first_row), *features.notes]
         if schema.windowing == WHOLE_ROWS:
             rows = np.arange(len(timeline.table))
@@ -216,6 +225,33 @@ class ExampleBuilder:
         blank = features.blank_columns(schema, given)
         return Examples(attrs.evolve(dataset, unknown=unknown, blank=blank), timeline, rows)
 
+    def following(self, means: RunningMeans | None) -> Self:
+        """A builder for the log of one machine, whose dated rows continue from these means."""
+        builder = copy.copy(self)
+        builder._means = means
+        return builder
+
+    def _make_features(
+        self, timeline: Timeline, given: FileFormat, scale: Scale | None
+    ) -> Features:
+        features = make_features(timeline, self.schema, given, scale)
+        if self.schema.history_s:
+            self._add_history(features, timeline, given)
+        return features
+
+    def _add_history(
+        self, features: Features, timeline: Timeline, given: FileFormat, places: Rows | None = None
+    ) -> None:
+        """places: see `order_all`, if the features are of a table that is not in order."""
+        means = self._means
+        seconds = None if means is None else timeline.unix_times(given.zone)
+        if means is None or seconds is None:
+            means = RunningMeans(self.schema)
+            seconds = timeline.elapsed
+        if seconds is not None:
+            seconds = seconds if places is None else np.append(seconds, np.nan)[places]
+            means.fill(features.values, seconds, features.gaps)
+
     def cut(
         self, timeline: Timeline, given: FileFormat, scale: Scale | None, most: int | None = None
     ) -> Cut:
@@ -224,7 +260,7 @@ class ExampleBuilder:
         scale: of each input of a row, as the model knows it.
         most: the largest number of examples. The last one is always there.
         """
-        features = make_features(timeline, self.schema, given, scale)
+        features = self._make_features(timeline, given, scale)
         features = with_notes_on_texts(features, self.schema, given)
         return cut_examples(timeline, features, self.schema, most)
 
@@ -349,6 +385,13 @@ class ExampleBuilder:
             del table  # it can be much longer
             return self.with_stuck(self.examples(timeline, given, needs_target=needs_target), given)
 
+    def read_logs(self, path: Path, given: FileFormat) -> list[Timeline]:
+        """All rows of each device that a file or a folder has, also those without a target."""
+        with file_errors(path):
+            builder = self._for_devices(joins_rows=True)
+            table = builder._load(path, self.selection(given), given)
+            return split_series(builder.arranged(table, given))
+
     def with_stuck(self, examples: Examples, given: FileFormat) -> Examples:
         """The examples of a whole file, with `Dataset.stuck`."""
         if not self.schema.has_readings_as_inputs:
@@ -366,15 +409,17 @@ class ExampleBuilder:
         from gossipfl.data.sources import load  # arrays need no readers of tables
 
         table, _ = load(path, selection, given, self.schema.grid)
-        if self._divides_devices and (unread := find_unread(table, self.schema.step_s)):
+        step_s = self.schema.step_s or self.schema.history_s / STEPS
+        if self._divides_devices and (unread := find_unread(table, step_s)):
             selection = attrs.evolve(selection, optional=unread)
             table, _ = load(path, selection, given, self.schema.grid)
         return table
 
-    def _for_devices(self) -> Self:
-        """A builder for whole files, whose windows never have rows of two devices."""
+    def _for_devices(self, *, joins_rows: bool = False) -> Self:
+        """A builder for whole files, whose windows and means never have rows of two devices."""
         schema = self.schema
-        is_series = schema.windowing != WHOLE_ROWS and schema.has_readings_as_inputs
+        joins_rows |= schema.windowing != WHOLE_ROWS or bool(schema.history_s)
+        is_series = joins_rows and schema.has_readings_as_inputs
         builder = copy.copy(self)
         # Resampling has merged the devices by then.
         builder._divides_devices = is_series and not (schema.kinds or schema.grid)
@@ -404,6 +449,9 @@ class ExampleBuilder:
         notes = [note for note in table.notes if "left out" in note or isinstance(note, Doubt)]
         if schema.windowing.length == 1:
             features = row_by_row(table, schema, given, scale)
+            if schema.history_s:
+                ordered, places = self._ordered(table, given)
+                self._add_history(features, ordered, given, places)
             values = schema.features_of(features.values)
             empty = features.empty_rows(schema) & ~has_totals(table, schema, given)
             notes += (*features.notes, *without_readings(int(empty.sum())))

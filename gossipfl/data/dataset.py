@@ -54,6 +54,7 @@ class Dataset:
         they are unknown. Only simulations and nodes of private clusters keep them.
     stamps: f64[n, 2], the file and the moment of each example. The moment is a Unix time.
         Examples without dates are numbered instead, in the order of arrival.
+    history_width: number of the last features that come from history. 0 after a transform.
     Raises DataError if the parts do not fit together or there are no rows.
     """
 
@@ -70,6 +71,7 @@ class Dataset:
     groups: NDArray[Any] | None = None
     spans: Float64Array | None = None
     stamps: Float64Array | None = None
+    history_width: int = 0
 
     def __attrs_post_init__(self) -> None:
         features = self.features
@@ -103,6 +105,11 @@ class Dataset:
         return self.targets.size > 0
 
     @property
+    def present(self) -> Float32Array:
+        """A view of the features without those from history, which depend on other rows."""
+        return self.features[:, : self.features.shape[1] - self.history_width]
+
+    @property
     def class_indices(self) -> IndexArray:
         """i64[n]: the targets. Only for a classification, which is not checked."""
         return cast(IndexArray, self.targets)
@@ -124,7 +131,8 @@ class Dataset:
 
     def with_features(self, features: NDArray[np.float32], columns: tuple[str, ...]) -> Dataset:
         """The same rows after a transform of the features."""
-        return attrs.evolve(self, features=features, columns=columns)
+        history_width = self.history_width if columns == self.columns else 0
+        return attrs.evolve(self, features=features, columns=columns, history_width=history_width)
 
 
 def joined_targets(parts: Sequence[Dataset]) -> Targets:
@@ -226,7 +234,7 @@ def check_trainable(
         found.append(
             f"{dataset.source}: only {len(dataset)} {noun}; too few to take part in standardisation"
         )
-    still = np.flatnonzero(dataset.features.min(0) == dataset.features.max(0))
+    still = np.flatnonzero(dataset.present.min(0) == dataset.present.max(0))
     # The rows of a window repeat each name.
     named = dict.fromkeys(re.sub(r"@(0|-\d+)$", "", dataset.columns[place]) for place in still)
     # The mark of missing readings is 0 in all rows of a healthy sensor.

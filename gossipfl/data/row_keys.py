@@ -93,7 +93,7 @@ def example_keys(rows: Dataset) -> Keys:
 def content_keys(rows: Dataset) -> Keys:
     """u64[n]: equal for examples with the same inputs and targets."""
     targets = rows.targets.reshape(len(rows), -1).astype(np.float32)
-    return mixed(chain_columns([*rows.features.T, *targets.T], len(rows)))
+    return mixed(chain_columns([*rows.present.T, *targets.T], len(rows)))
 
 
 def chain_columns(columns: Iterable[Float32Array], count: int) -> Keys:

@@ -1,7 +1,7 @@
 """Describes the rows that all nodes of a cluster have in common."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import accumulate
 from typing import Final, Literal
 
@@ -13,10 +13,11 @@ from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.machines import weights_of
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.kinds import KINDS, ColumnKind, Kinds
-from gossipfl.data.recipe import FORECAST_INPUTS, ColumnRule, Grid
+from gossipfl.data.recipe import FORECAST_INPUTS, STEP_MAX_S, STEP_MIN_S, ColumnRule, Grid
 from gossipfl.data.signals.extractor import FeatureExtractor, as_pairs
 from gossipfl.data.transforms.chip_forecast import INPUTS as CHIP_INPUTS
 from gossipfl.data.transforms.chip_forecast import ChipForecast
+from gossipfl.data.transforms.history import HALF_LIVES, describe_span, history_names
 from gossipfl.data.transforms.picture_inputs import PictureInputs
 from gossipfl.data.transforms.pieces import Knots, check_knots
 from gossipfl.data.windows import Windowing
@@ -97,6 +98,8 @@ class Schema:
     weights: SHA-256 hash of the network that computes the columns of cameras. It follows from the
         columns unless it is given.
     optional: inputs that only some machines have. On the others, all their readings are missing.
+    history_s: the shortest half-life of the running means, or 0 without inputs from history. These
+        follow the features of all columns, and have no rule; see history.py.
     """
 
     columns: tuple[str, ...] | int = attrs.field(converter=_columns)
@@ -135,6 +138,7 @@ class Schema:
     pictures: PictureInputs | None = None
     weights: str = ""
     optional: tuple[str, ...] = attrs.field(default=(), converter=tuple[str, ...])
+    history_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
         object.__setattr__(self, "weights", self.weights or self._own_weights)
@@ -170,6 +174,7 @@ class Schema:
             raise ConfigError("rows are a finite number of seconds apart")
         if self.increases and self.independent:
             raise ConfigError("an increase compares two rows, which a private cluster may not")
+        self._check_history()
         self._check_scales()
         check_knots(self.knots, self.width)
         if self.knots and self.windowing.length > 1:
@@ -196,6 +201,16 @@ class Schema:
                 f"the cluster's cameras need the network {self.weights[:16]!r}, and this version "
                 f"has {self._own_weights[:16]!r}: install the version of gossipfl that defined it"
             )
+
+    def _check_history(self) -> None:
+        if not self.history_s:
+            return
+        if not STEP_MIN_S <= self.history_s <= STEP_MAX_S:
+            raise ConfigError("running means have a half-life from a millisecond to a week")
+        if self.independent:
+            raise ConfigError("running means join several rows, which a private cluster may not")
+        if not self.can_have_history:
+            raise ConfigError("only single rows with columns of numbers have running means")
 
     def _check_signal(self) -> None:
         extractor = self.extractor
@@ -279,6 +294,64 @@ class Schema:
         return attrs.evolve(self, recipe=rules.values())
 
     @property
+    def can_have_history(self) -> bool:
+        """Whether examples are single rows of a log, and classes or values are their targets."""
+        is_row = self.has_readings_as_inputs and self.windowing == Windowing()
+        is_other = self.dimensions or self.pictures or self.plugin
+        return is_row and not is_other and bool(self._measured_places)
+
+    @property
+    def _measured_places(self) -> dict[str, int]:
+        lanes = zip(self.row_columns, self.rules, self.places, strict=False)
+        return {
+            name: places[0]
+            for name, rule, places in lanes
+            if rule.kind in ("number", "flag") and not name.startswith(MACHINE)
+        }
+
+    @property
+    def history_places(self) -> dict[str, int]:
+        """The columns that have running means, with the place of their reading in a row."""
+        return self._measured_places if self.history_s else {}
+
+    @property
+    def history_width(self) -> int:
+        """Number of the last features of a row that come from history."""
+        return len(HALF_LIVES) * len(self.history_places) + 1 if self.history_s else 0
+
+    def describe_inputs(self) -> str:
+        """Such as "3 inputs and the last 2 minutes of them"."""
+        inputs = f"{self.inputs - self.history_width} inputs"
+        return f"{inputs} and {describe_span(self.history_s)} of them" if self.history_s else inputs
+
+    def history_reason(self, column: str) -> str:
+        """What reasons call the inputs from the history of a column."""
+        return f"{column}, over {describe_span(self.history_s)}"
+
+    def reason_names(self, own: Mapping[str, str]) -> dict[str, str]:
+        """A device's names of the columns, and with them those of their history."""
+        renamed = own.keys() & self.history_places
+        return {**own, **{self.history_reason(x): self.history_reason(own[x]) for x in renamed}}
+
+    def with_history(self, half_life_s: float) -> Schema:
+        """With these running means, or without any for 0. Their inputs have no pieces."""
+        if half_life_s == self.history_s:
+            return self
+        width = self.present_width
+        changed = attrs.evolve(self, history_s=half_life_s, knots=(), input_scale=())
+        added = changed.history_width
+        knots = self.knots and self.knots[:width] + ((),) * added
+        scale = self.input_scale and (*self.input_scale[:width], *changed._guess_scales(self))
+        return attrs.evolve(changed, knots=knots, input_scale=scale)
+
+    def _guess_scales(self, scaled: Schema) -> Iterator[tuple[float, float]]:
+        """Those of the inputs from history. A departure has about half its reading's deviation."""
+        for place in self.history_places.values():
+            yield from [(0.0, scaled.input_scale[place][1] / 2)] * len(HALF_LIVES)
+        if self.history_s:
+            yield 0.5, 0.5
+
+    @property
     def text_names(self) -> tuple[str, ...]:
         """Names of the features from columns of texts. A machine need not have each text."""
         rules = self.named_rules.items()
@@ -323,7 +396,7 @@ class Schema:
     @property
     def rules(self) -> tuple[ColumnRule, ...]:
         """How each column becomes features."""
-        return self.recipe or (_PLAIN_RULE,) * self.width
+        return self.recipe or (_PLAIN_RULE,) * self.present_width
 
     @property
     def named_rules(self) -> dict[str, ColumnRule]:
@@ -414,6 +487,11 @@ class Schema:
     @property
     def width(self) -> int:
         """Number of features of one row."""
+        return self.present_width + self.history_width
+
+    @property
+    def present_width(self) -> int:
+        """The same without those from history."""
         if self.recipe:
             return sum(rule.width for rule in self.recipe)
         return self.columns if isinstance(self.columns, int) else len(self.columns)
@@ -454,6 +532,13 @@ class Schema:
     @property
     def row_names(self) -> tuple[str, ...]:
         """Names of the features of one row."""
+        if not self.history_s:
+            return self.present_names
+        return *self.present_names, *history_names([*self.history_places], self.history_s)
+
+    @property
+    def present_names(self) -> tuple[str, ...]:
+        """The same without those from history. Arrays and exports take these."""
         if isinstance(self.columns, int):
             return tuple(f"x{i}" for i in range(self.columns))
         if not self.recipe:
@@ -465,7 +550,7 @@ class Schema:
     def offsets(self) -> tuple[float, ...]:
         """What is subtracted from each feature of a raw row. Empty if all are 0."""
         found = [rule.offset * (place == 0) for rule in self.recipe for place in range(rule.width)]
-        return tuple(found) if any(found) else ()
+        return (*found, *[0.0] * self.history_width) if any(found) else ()
 
     @property
     def input_offsets(self) -> Float64Array:

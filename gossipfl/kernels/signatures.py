@@ -196,7 +196,7 @@ _TABLES = (
     (read(F8, 2), F8, I8),  # targets
     (read(I8), read(F8, 2), F8),  # ranges
     (read(F8, 3), read(F8, 2), read(F8, 3)),  # intervals
-    (read(I8), read(F4, 2), _IMPUTER),  # doubts
+    (read(I8), read(F8), read(F4, 2), _IMPUTER),  # doubts
     (read(F4, 2), read(F8), read(F4, 2), read(F4)),  # further units
 )
 _ASKED = (read(F8), F8), (read(F4, 2), read(U1, 2))

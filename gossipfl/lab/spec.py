@@ -25,6 +25,7 @@ if TYPE_CHECKING:  # `--help` loads this file
     from gossipfl.lab.simulation.attacks.base import Attack
     from gossipfl.lab.simulation.baselines.aggregation import AnyRule
     from gossipfl.lab.simulation.experiment import MakeAlgorithm
+    from gossipfl.tasks.manifests import Show
     from gossipfl.topologies.base import Topology
 
 NODES_MAX: Final = 1_000_000
@@ -102,8 +103,13 @@ class PartitionSpec:
             )
         return self.data
 
-    def manifest(self, name: str, spec: ModelSpec, cluster: ClusterSpec) -> "Manifest":
-        """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError."""
+    def manifest(
+        self, name: str, spec: ModelSpec, cluster: ClusterSpec, show: "Show | None" = None
+    ) -> "Manifest":
+        """The manifest of a cluster whose nodes have these rows. Raises ConfigError, DataError.
+
+        show: by default, the remarks on the rows are printed.
+        """
         from gossipfl.exports.model_files import read_model_file
         from gossipfl.tasks.manifests import continued_manifest, make_manifest
 
@@ -114,7 +120,9 @@ class PartitionSpec:
             return continued_manifest(name, start, spec, cluster, given)
         if self.group is not None:
             spec = evolve(spec, without=(*spec.without, self.group))
-        return make_manifest(name, spec, cluster, like=like, show=partial(note_remarks, like))
+        return make_manifest(
+            name, spec, cluster, like=like, show=show or partial(note_remarks, like)
+        )
 
 
 @frozen(kw_only=True)

@@ -23,12 +23,14 @@ from gossipfl.data.dataset import Dataset, check_trainable, joined_rows
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NOTHING_KNOWN, Doubt, KnownFormat
 from gossipfl.data.preprocessing.arrays import Arrays, as_windows, is_one_hot
+from gossipfl.data.preprocessing.running_means import with_some_single
 from gossipfl.data.quality.copies import find_copied_rows
 from gossipfl.data.quality.finding import Finding
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_examples, has_recordings
 from gossipfl.data.schema_inference.rows import ALIKE, likeness
+from gossipfl.data.transforms.history import STEPS
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.errors import DataError
 from gossipfl.exports.local_zone import clock_zone
@@ -50,6 +52,8 @@ EPOCHS: Final = 50
 # Models that are combined by default. With more rows, they take long and hardly differ.
 MODELS: Final = 4
 COMBINED_ROWS: Final = 20_000
+# Rows from which on two rows with history count as different: the shortest half-life.
+HISTORY_REACH: Final = STEPS
 # The rows for training and for validation, as the model sees them.
 Rows = tuple[Dataset, Dataset | None]
 
@@ -133,7 +137,7 @@ def train_baseline(
             reference = None if reference is None else reference[screened.places]
             if manifest.start is None:
                 manifest = attrs.evolve(manifest, schema=scaled_for(readings, manifest.schema))
-    kept, later = fitter.split(readings, course.validation, rng, groups)
+    kept, later = fitter.split(_as_series(readings), course.validation, rng, groups)
     train = readings
     held = None
     shown = None  # limited values would hide the largest errors
@@ -200,12 +204,19 @@ def train_examples(
     Raises DataError or TrainingDiverged.
     """
     rng = np.random.default_rng(manifest.seed)
-    kept, later = fitter_of(manifest.schema).split(examples, course.validation, rng, None)
+    kept, later = fitter_of(manifest.schema).split(
+        _as_series(examples), course.validation, rng, None
+    )
     is_split = kept.size and later.size
     train = examples.take(kept) if is_split else examples
     held = examples.take(later) if is_split else None
     fitted = _fit(manifest, train, held, course, NOTHING_KNOWN)
     return attrs.evolve(fitted.model, temperature=_temperature_of(fitted, train)).folded(), held
+
+
+def _as_series(rows: Dataset) -> Dataset:
+    """Neighbours share their running means, so such rows are held back in stretches."""
+    return attrs.evolve(rows, reach=HISTORY_REACH) if rows.history_width else rows
 
 
 def _temperature_of(fitted: _Fitted, train: Dataset) -> float:
@@ -228,10 +239,11 @@ def _fit(
     shown: Dataset | None = None,
 ) -> _Fitted:
     """shown: `held` as it was logged, if screening has limited values."""
-    scale = manifest.given_scale or own_scale(manifest.standardise, train)
+    learnt = with_some_single(train)
+    scale = manifest.given_scale or own_scale(manifest.standardise, learnt)
     basis = manifest.input_basis()
     finished = attrs.evolve(manifest, start=None)
-    rows = prepare(basis, train, scale), None if held is None else prepare(basis, held, scale)
+    rows = prepare(basis, learnt, scale), None if held is None else prepare(basis, held, scale)
     first = TrainedModel(finished, manifest.initial_model(), scale, known)
     fitted = _solve(first, rows) if course.is_solved else _descend(manifest, first, rows, course)
     judged = fitted.judged or fitted.model

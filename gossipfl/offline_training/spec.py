@@ -1,5 +1,6 @@
 """The options of single-machine training, for `gossipfl train` and `gossipfl.train`."""
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -68,14 +69,28 @@ class TrainSpec(ModelSpec):
         return evolve(super().choices(), keeps_local=is_plain)
 
     def begin(
-        self, data: "Path | Arrays", show: "Show | None" = None
+        self,
+        data: "Path | Arrays",
+        show: "Show | None" = None,
+        tell: Callable[[str], None] = lambda _: None,
     ) -> "tuple[Manifest, FileFormat]":
-        """The model's manifest, and the format of the files. Raises ConfigError and DataError."""
+        """The model's manifest, and the format of the files. Raises ConfigError and DataError.
+
+        tell: gets what the test of history has found.
+        """
         from gossipfl.exports.model_files import read_model_file
+        from gossipfl.offline_training.history_choice import TimesSeen, choose_history, logs_of_file
         from gossipfl.tasks.manifests import DEFAULT_CLUSTER, continued_manifest, make_manifest
 
         if self.start is None:
-            return make_manifest("baseline", self, like=data, show=show), self.format
+            seen = TimesSeen(show)
+            manifest = make_manifest("baseline", self, like=data, show=seen)
+            if self.history is None and seen.has_times and isinstance(data, Path):
+                choice = choose_history(manifest, logs_of_file(data, self.format))
+                manifest = choice.manifest
+                for note in choice.notes:
+                    tell(note)
+            return manifest, self.format
         start = read_model_file(self.start)
         given = self.given & options_of(ModelSpec).keys() - {*FORMAT_KEYS}
         manifest = continued_manifest("baseline", start, self, DEFAULT_CLUSTER, given)
@@ -125,4 +140,4 @@ def _is_wide_regression(manifest: "Manifest") -> bool:
     schema = manifest.schema
     is_table = len(schema.shape) == 1 and not schema.has_features
     has_values = has_plain_outputs(schema) and not schema.classes
-    return is_table and has_values and schema.inputs > PIECED
+    return is_table and has_values and schema.inputs - schema.history_width > PIECED

@@ -3,6 +3,7 @@
 The readers of tables are imported for the first table, so seeds and apps do without them.
 """
 
+import threading
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -21,6 +22,7 @@ from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import KnownFormat
 from gossipfl.data.preprocessing.examples import Examples
 from gossipfl.data.preprocessing.features import with_own_texts
+from gossipfl.data.preprocessing.running_means import RunningMeans
 from gossipfl.data.quality.checks.stuck import Runs
 from gossipfl.data.readers.endings import is_npz, is_text
 from gossipfl.data.readers.faults import file_errors
@@ -154,7 +156,9 @@ class Folder:
         self.schema = schema
         self.has_days = False  # with privacy per day, which needs dates
         self._is_supervised = task.is_supervised
-        self._builder = task.builder.keeping_blanks()
+        # The machine's log, questions and lessons all move them.
+        self.means = RunningMeans(schema, threading.Lock()) if schema.history_s else None
+        self._builder = task.builder.keeping_blanks().following(self.means)
         self._files: dict[str, _File] = {}
         self._read_bytes = 0  # of text files only
         self._loaded: dict[GrowingFile, None] = {}  # in the order of reading

@@ -106,7 +106,7 @@ class Answers:
         """The model's `repr` after the word Model."""
         schema = self.model.manifest.schema
         error = validation.error if validation else None
-        text = f"for {self._aim()} from {schema.inputs} inputs"
+        text = f"for {self._aim()} from {schema.describe_inputs()}"
         if validation is not None and validation.accuracy is not None:
             return f"{text}: {validation.accuracy:.0%} right on validation rows"
         return text if error is None else f"{text}: error {error:.3g} on validation rows"

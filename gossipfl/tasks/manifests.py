@@ -15,6 +15,7 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.options import flag_of
 from gossipfl.data.dataset import Dataset, balanced_weights
 from gossipfl.data.preprocessing.arrays import Arrays, as_windows
+from gossipfl.data.preprocessing.running_means import find_half_life
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.readers.npz_source import load_npz
 from gossipfl.data.recordings.folder import has_pictures
@@ -343,7 +344,19 @@ def schema_like(
     if not (cluster.privacy or cluster.secure_aggregation):  # protected nodes leave out no row
         usable = rows_for_scales(usable, proposal.schema, is_supervised=is_supervised)
     schema = _with_scales(proposal.schema, usable, spec, cluster)
+    if spec.history:
+        schema = _with_history(schema, like, spec)
     return fitter_of(schema).measured(like, spec.format)
+
+
+def _with_history(schema: Schema, like: Path, spec: ModelSpec) -> Schema:
+    """Raises DataError."""
+    if not schema.can_have_history:
+        raise DataError(f"{like}: --history needs single rows with numbers; leave it out")
+    half_life_s = find_half_life(task_of(schema).builder.read_logs(like, spec.format))
+    if not half_life_s:
+        raise DataError(f"{like}: no column of times for --history; add one, or leave it out")
+    return schema.with_history(half_life_s)
 
 
 def _schema_of_pictures(
@@ -463,7 +476,8 @@ def _with_scales(
         if not is_summed or is_short or unsummable(USUAL_ROWS, scale):
             schema = attrs.evolve(schema, input_scale=scale)
     if pieces := default_pieces(schema, spec, cluster) if spec.pieces is None else spec.pieces:
-        schema = attrs.evolve(schema, knots=measure_knots(examples.features, pieces))
+        knots = measure_knots(examples.present, pieces)
+        schema = attrs.evolve(schema, knots=knots + ((),) * schema.history_width)
     return schema
 
 
@@ -493,7 +507,7 @@ def scale_hints(spec: ModelSpec, made: Manifest) -> list[str]:
 def default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int:
     """Number of pieces of each column without --pieces."""
     own_layers = spec.linear or (spec.model is not None and spec.model.layers is not None)
-    shared_width = schema.width - sum(rule.width for rule in schema.recipe if rule.is_local)
+    shared_width = schema.present_width - sum(rule.width for rule in schema.recipe if rule.is_local)
     is_table = schema.windowing.length == 1 and not schema.dimensions and shared_width <= PIECED
     is_table = is_table and not schema.extractor
     default = "example" if cluster.privacy else "feature"
@@ -501,7 +515,7 @@ def default_pieces(schema: Schema, spec: ModelSpec, cluster: ClusterSpec) -> int
         "local:"
     ) == default and spec.basis == "identity"
     suits = is_table and plain and not own_layers and task_of(schema).is_supervised
-    return usual_pieces(schema.width) if suits else 0
+    return usual_pieces(schema.present_width) if suits else 0
 
 
 def _default_standardise(schema: Schema, cluster: ClusterSpec) -> str:

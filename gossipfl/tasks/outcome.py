@@ -144,7 +144,7 @@ class Reporter:
     def describe(self) -> str:
         """What the model learns, for the user who checks a proposed schema."""
         names = " and ".join(self.schema.target)
-        return f"Predicts {names}: a value, from {self.schema.inputs} inputs"
+        return f"Predicts {names}: a value, from {self.schema.describe_inputs()}"
 
     def count_examples(self, examples: Examples) -> str:
         """Such as "1,000 rows make 990 examples of 10 rows"."""

@@ -76,7 +76,8 @@ class Printer:
             output.note(ONLY_VALUES if model.manifest.claims_probabilities else NO_INTERVALS)
         explained = explained_columns(model) if output.explains else ()
         has_range = output.has_range and has_intervals
-        details = Details(self.schema, given.own_names(self.schema), has_range, explained)
+        own = self.schema.reason_names(given.own_names(self.schema))
+        details = Details(self.schema, own, has_range, explained)
         if output.explains:
             sizes = importance(model)
             pairs = zip(details.own([*sizes]), sizes.values(), strict=True)

@@ -266,6 +266,12 @@ class ModelSpec(ReadingSpec):
         "for 48 inputs; 0 for wider ones, or if you choose the layers or another scaling]",
         Within(0, PIECES_MAX),
     )
+    history: bool | None = setting(
+        None,
+        "Running means of each sensor as further inputs, for a target that follows its last "
+        "minutes. It needs rows with times.  [default: if they clearly lower the error on later "
+        "rows]",
+    )
     quantise: Literal["none", "int8"] = setting(
         "none", "Number format to train for.  int8: the model can run in 8-bit integers."
     )

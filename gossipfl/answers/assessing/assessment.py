@@ -145,6 +145,8 @@ def assess(
         outside = [numbers + unknown for numbers, unknown in pairs]
     if is_beyond and model.experience and model.experience.intervals:
         variance += _extrapolation_variance(model, beyond)
+    if model.experience and model.experience.history_effects is not None:
+        variance += np.square((1 - rows[:, -1:]) * model.experience.history_effects)
     low, high = _interval(model, outputs, level, variance, stretch)
     softened = outputs  # a stored model without experience keeps its answers
     if model.manifest.schema.classes and (model.experience or is_live):
@@ -252,8 +254,14 @@ def explain(model: UsableModel, rows: Float32Array, outputs: Outputs | None = No
             "explained: ask without reasons"
         )
     function = partial(_answer_rows, model, outputs or model.outputs)
-    baseline = function(columns.background).mean(0)
-    values = [shapley_values(function, row, columns.background, columns.owners) for row in rows]
+    background = columns.background
+    schema = model.manifest.schema
+    if schema.history_s and not rows[:, schema.present_width :].any():
+        # Single rows are compared with single rows, so history explains nothing.
+        background = background.copy()
+        background[:, schema.present_width :] = 0
+    baseline = function(background).mean(0)
+    values = [shapley_values(function, row, background, columns.owners) for row in rows]
     contributions = np.reshape(values, (len(rows), count, len(baseline)))
     return Reasons(columns=columns.names, baseline=baseline, contributions=contributions)
 
@@ -300,10 +308,12 @@ def _draw(
     gaps = np.repeat(gaps, len(background), axis=0)
     imputer = model.experience.imputer if model.experience else None
     if imputer is not None:
-        estimates = others.copy()
-        imputer.fill(estimates, gaps)
-        others += (rows - estimates) * imputer.estimated
-        others = np.clip(others, imputer.low, imputer.high)
+        width = len(imputer.mean)
+        present = others[:, :width]
+        estimates = present.copy()
+        imputer.fill(estimates, gaps[:, :width])
+        present += (rows[:, :width] - estimates) * imputer.estimated
+        np.clip(present, imputer.low, imputer.high, out=present)
     return np.where(gaps, others, rows)
 
 

@@ -10,12 +10,14 @@ from gossipfl.answers.measured.experience import BACKGROUND_ROWS
 from gossipfl.answers.trained import UsableModel
 from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.data.preprocessing.filling import agreed_scale, fill_step
+from gossipfl.data.transforms.history import HALF_LIVES
 
 
 class Columns:
     """A text has several inputs, and so has a column in a window.
 
-    names: of the columns. Features that are computed from signals count as columns.
+    names: of the columns. Features that are computed from signals count as columns, and so does
+        the history of a column.
     owners: i64[inputs], the column of each input.
     """
 
@@ -28,6 +30,11 @@ class Columns:
             self.names = schema.row_columns
             of_row = np.repeat(np.arange(len(self.names)), [rule.width for rule in schema.rules])
             self.owners = np.resize(of_row, schema.inputs)
+        if sensors := schema.history_places:
+            # The input that says how much history is known goes with the last sensor.
+            past = np.append(np.repeat(np.arange(len(sensors)), len(HALF_LIVES)), len(sensors) - 1)
+            self.owners[schema.present_width :] = len(self.names) + past
+            self.names += tuple(map(schema.history_reason, sensors))
         self.has_texts = any(rule.kind == "category" for rule in schema.recipe)
         self._schema = schema
         self._row_scale = model.row_scale

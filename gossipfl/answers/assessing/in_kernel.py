@@ -164,6 +164,7 @@ def _tables_of(model: TrainedModel, columns: Columns) -> Tables:
     places, limits = columns.check.table(width)
     imputer = model.experience.imputer if model.experience else None
     vectors, precision = NO_TABLES if imputer is None else imputer.tables
+    effects = model.experience.history_effects if model.experience else None
     errors, edges, factors = _intervals(model.experience.intervals if model.experience else None)
     return Tables(
         scales=_scales(model),
@@ -182,7 +183,8 @@ def _tables_of(model: TrainedModel, columns: Columns) -> Tables:
         errors=errors,
         edges=edges,
         factors=factors,
-        owners=np.array(columns.owners, np.int64),
+        owners=np.array(columns.owners[: model.manifest.schema.present_width], np.int64),
+        history_effects=np.zeros(spec.outputs) if effects is None else effects.astype(np.float64),
         background=np.array(columns.background, np.float32, order="C"),
         vectors=vectors,
         precision=precision,

@@ -239,10 +239,22 @@ def measure_rows(
         slopes=slopes,
         floor=floor,
         ceiling=ceiling,
+        history_effects=_find_history_effects(model, sample),
         imputer=fit_imputer(schema, rows, extent)
         if model.row_scale or schema.independent
         else None,
     )
+
+
+def _find_history_effects(model: TrainedModel, sample: Float32Array) -> Float32Array | None:
+    """The variances add up, because the answer to a single row is the mean over its histories."""
+    schema = model.manifest.schema
+    if not (schema.history_s and _has_values(model.manifest)):
+        return None
+    single = sample.copy()
+    single[:, schema.present_width :] = 0
+    changes = model.outputs(sample).astype(np.float64) - model.outputs(single)
+    return np.minimum(np.sqrt(np.square(changes).mean(0)), UNLIMITED).astype(np.float32)
 
 
 def with_errors(
@@ -305,7 +317,7 @@ def _find_slopes(
 ) -> Float32Array | None:
     """Only for models with pieces. Others are straight far out, or are meant to be otherwise."""
     schema = model.manifest.schema
-    is_narrow = schema.inputs == schema.width <= IMPUTED_MAX
+    is_narrow = schema.inputs == schema.width and schema.present_width <= IMPUTED_MAX
     if not (_has_values(model.manifest) and schema.knots and is_narrow):
         return None
     slopes = np.zeros((2, schema.width, schema.values), np.float32)

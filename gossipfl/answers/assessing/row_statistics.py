@@ -8,6 +8,7 @@ from numpy.typing import NDArray
 
 from gossipfl.answers.measured.experience import BACKGROUND_ROWS
 from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.imputation import Imputer
 from gossipfl.data.transforms.steps import UNLIMITED
@@ -40,9 +41,10 @@ def fit_imputer(schema: Schema, rows: Float64Array, extent: Float32Array) -> Imp
     A model has learnt the gaps of a marked column, so these are not estimated. Neither are those
     with a number from --fill. Recipes up to release 0.8 do not name these, but it is often 0.
     """
-    width = schema.width
-    if schema.inputs != width or not 2 <= width <= min(IMPUTED_MAX, len(rows) // 2):
+    width = schema.present_width
+    if schema.inputs != schema.width or not 2 <= width <= min(IMPUTED_MAX, len(rows) // 2):
         return None
+    rows = rows[:, :width]
     estimated = np.zeros(width, np.float32)
     for rule, places in zip(schema.rules, schema.places, strict=True):
         means_zero = bool(schema.recipe) and rule.fill + rule.offset == 0
@@ -60,8 +62,8 @@ def fit_imputer(schema: Schema, rows: Float64Array, extent: Float32Array) -> Imp
     return Imputer(
         mean=mean.astype(np.float32),
         unit=(deviation / roots).astype(np.float32),
-        low=extent[0],
-        high=extent[1],
+        low=extent[0, :width],
+        high=extent[1, :width],
         precision=(precision / np.outer(roots, roots)).astype(np.float32),
         estimated=estimated,
     )
@@ -78,7 +80,10 @@ def make_background(schema: Schema, rows: Float64Array) -> Float32Array:
     sizes = np.diff(starts, append=len(rows))[:, None]
     weights = np.random.default_rng(0).standard_normal((len(rows), BACKGROUND_ROWS))
     background = np.empty((BACKGROUND_ROWS, schema.width), np.float32)
-    for rule, places in zip(schema.rules, schema.places, strict=True):
+    lanes = [*zip(schema.rules, schema.places, strict=True)]
+    history = range(schema.present_width, schema.width)
+    lanes += [(ColumnRule(), range(place, place + 1)) for place in history]
+    for rule, places in lanes:
         lane = rows[:, places.start : places.stop]
         keys: NDArray[np.floating | np.integer] = lane[:, 0]
         if rule.kind == "category":

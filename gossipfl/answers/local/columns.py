@@ -145,4 +145,6 @@ def widen[Float: (np.float32, np.float64)](
         if column in base.row_columns:
             for place, name in zip(lane, rule.names(column), strict=True):
                 widened[:, place] = features[:, places[name]] if name in places else 0
+    for place, name in enumerate(local.row_names[local.present_width :], local.present_width):
+        widened[:, place] = features[:, places[name]] if name in places else 0
     return widened

@@ -14,6 +14,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.limits import COUNT_MIN, PIECES_MAX
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.preprocessing.running_means import with_some_single
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.outliers import faulty_readings
 from gossipfl.data.transforms.pieces import BEYOND, KNOT_MAX, UNIT, Knots, usual_pieces
@@ -140,12 +141,13 @@ def measure(
     """
     rows = rows.take(np.arange(0, len(rows), 1 + len(rows) // MEASURED_ROWS))
     schema = local.schema
-    means, deviations = _own_moments(rows)
-    borders = _own_borders(rows.features, usual_pieces(schema.width))
+    means, deviations = _own_moments(with_some_single(rows))
+    borders = _own_borders(rows.features, usual_pieces(schema.present_width))
     for shared in covered:
         _cover(shared, schema, means, deviations, borders)
     if has_pieces:
-        schema = evolve(schema, knots=_knots(borders, means, deviations))
+        knots = _knots(borders, means, deviations)[: schema.present_width]
+        schema = evolve(schema, knots=knots + ((),) * schema.history_width)
     if not local.claims_probabilities:
         schema = evolve(schema, target_scale=measure_scale(rows.targets.astype(np.float32)))
     inverses = 1 / deviations

@@ -12,6 +12,7 @@ from gossipfl.answers.local.columns import widen
 from gossipfl.answers.local.definition import Encoding
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.learning.own.own_model import Term
@@ -149,6 +150,7 @@ def _spread(encoding: Encoding) -> Float32Array:
     columns = []
     schema = encoding.manifest.schema
     rules = [rule for rule in schema.rules for _ in range(rule.width)]
+    rules += [ColumnRule()] * schema.history_width
     described = zip(rules, encoding.borders(), *encoding.moments(), strict=True)
     for rule, borders, mean, deviation in described:
         if borders.size:

@@ -31,6 +31,8 @@ class Experience:
     slopes: f32[2, width, values] below and above the extent, or 0; see lines.py.
     floor, ceiling: f32[values], bounds at which a target often sits, and otherwise unlimited. The
         floor is at least 0 for a target that cannot be negative; see `_stops_at_zero`.
+    history_effects: f32[values], how far history usually moves an answer. A row without it has
+        that much more error.
     correction: of a node's quick layer. Models have it in their parameters instead.
     is_private: its cluster has differential privacy, which does not cover it.
     """
@@ -42,6 +44,7 @@ class Experience:
     ceiling: Float32Array | None = None
     imputer: Imputer | None = None
     intervals: Intervals | None = None
+    history_effects: Float32Array | None = None
     correction: "Correction | None" = None
     is_private: bool = False
 
@@ -56,7 +59,7 @@ class Experience:
 
     def for_exports(self) -> Experience:
         """Only the parts that change a model's outputs."""
-        return attrs.evolve(self, background=None, intervals=None)
+        return attrs.evolve(self, background=None, intervals=None, history_effects=None)
 
     def encode(self) -> bytes:
         """A msgpack map of the known parts, in little-endian float32."""
@@ -85,16 +88,19 @@ def decode_experience(packed: bytes, schema: Schema) -> Experience:
         "slopes": (2, width, schema.values),
         "floor": (schema.values,),
         "ceiling": (schema.values,),
+        "history_effects": (schema.values,),
     }
     fields = _arrays(parts, {**shapes, **of_values})
     if "imputer" in parts:
-        fields["imputer"] = _imputer(parts["imputer"], width)
+        fields["imputer"] = _imputer(parts["imputer"], schema.present_width)
     if "intervals" in parts:
         fields["intervals"] = _intervals(parts["intervals"], schema.values)
     if schema.classes and fields.keys() & {*of_values, "intervals"}:
         raise ValueError("these parts are for values")
     if schema.inputs != width and fields.keys() & {"slopes", "imputer"}:
         raise ValueError("these parts are for single rows")
+    if "history_effects" in fields and not schema.history_s:
+        raise ValueError("this part is for models with history")
     if np.any(fields.get("floor", -np.inf) > fields.get("ceiling", np.inf)):
         raise ValueError("no floor is above its ceiling")
     if "correction" in parts:

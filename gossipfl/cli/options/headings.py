@@ -23,6 +23,7 @@ LEARNING_SECTIONS: Final = {
         "basis",
         "front_end",
         "pieces",
+        "history",
         "quantise",
     ),
     "Training": (*options_of(TrainingFields), "class_weights"),

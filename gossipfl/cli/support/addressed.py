@@ -4,6 +4,8 @@ The addresses are recorded into a file before the command runs, so it knows noth
 """
 
 import csv
+import re
+from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -33,6 +35,9 @@ def _option(*names: str, **settings: Any) -> click.Option:
     return click.Option(list(names), expose_value=False, callback=_keep, **settings)
 
 
+# Followed by a number, --history counts days. Alone, it asks a model for running means.
+DAYS_FLAG: Final = "--history DAYS"
+_DAYS: Final = re.compile(r"[\d.]+")
 OPTIONS: Final = (
     _option(
         "--for",
@@ -52,9 +57,9 @@ OPTIONS: Final = (
         help="Name of one machine in the names of sensors.",
     ),
     _option(
-        "--history",
+        DAYS_FLAG,
         "history_days",
-        metavar="DAYS",
+        metavar="",
         type=click.FloatRange(0, 3660),
         help="Days of history to read from Home Assistant. Without --for, the command reads only "
         "this history.  [default: 10]",
@@ -91,7 +96,7 @@ class Addressed(click.Command):
         parse = parser.parse_args
 
         def parse_args(args: list[str]) -> Any:
-            words, rest, order = parse(args)
+            words, rest, order = parse(_with_days_flag(args))
             if self.get_help_option(ctx) in order:  # the help must not wait for standard input
                 return words, rest, order
             if is_address(words.get("test")) and not ctx.resilient_parsing:
@@ -111,8 +116,8 @@ class Addressed(click.Command):
         """Called by click when all options are valid."""
         if _KEY in ctx.meta and "addresses" not in ctx.meta[_KEY]:
             raise ConfigError(
-                "--for, --row-s, --machine and --history are for addresses such as mqtt://HOST, "
-                "not for files"
+                "--for, --row-s, --machine and --history DAYS are for addresses such as "
+                "mqtt://HOST, not for files"
             )
         if _KEY in ctx.meta and ctx.params.get("machine"):
             ctx.meta[_KEY]["machine"] = ctx.params["machine"]
@@ -125,6 +130,15 @@ class SectionedAddressed(Addressed, SectionedCommand):
     def __init__(self, *args: Any, **settings: Any) -> None:
         super().__init__(*args, **settings)
         self.sections = {**self.sections, HEADING: [each.name or "" for each in self._added]}
+
+
+def _with_days_flag(args: list[str]) -> list[str]:
+    words = []
+    for word, following in zip_longest(args, args[1:], fillvalue=""):
+        has_days = word == "--history" and _DAYS.fullmatch(following)
+        is_joined = word.startswith("--history=")
+        words.append(word.replace("--history", DAYS_FLAG) if has_days or is_joined else word)
+    return words
 
 
 def _replace_addresses(

@@ -1,4 +1,4 @@
-"""Keeps the rows of several devices apart, so that no window has rows of two."""
+"""Keeps the rows of several devices apart, so that no window or running mean has rows of two."""
 
 from typing import Final
 
@@ -22,6 +22,8 @@ DISTINCT_SHARE: Final = 0.9
 TURNS_SHARE: Final = 0.9
 # An order of the rows is the right one if it lowers the steps of the readings to this share.
 SMOOTHER_SHARE: Final = 0.8
+# The pause between two devices in `Timeline.in_turn`. No running mean outlasts it.
+APART_S: Final = 10_000 * DAY_S
 
 
 def order_series(table: Table, targets: tuple[str, ...]) -> tuple[Timeline, IndexArray]:
@@ -39,6 +41,14 @@ def order_series(table: Table, targets: tuple[str, ...]) -> tuple[Timeline, Inde
             own = table.take(rows)
             parts += [rows[each] for each in _divide_by_column(own, *order_all(own), targets)]
     return (timeline, places) if len(parts) == 1 else _join(table, timeline, parts)
+
+
+def split_series(timeline: Timeline) -> list[Timeline]:
+    """That of each device, for a result of `order_series` with times."""
+    if timeline.in_turn is None:
+        return [timeline]
+    devices = np.cumsum(np.diff(timeline.in_turn, prepend=timeline.in_turn[0]) > APART_S / 2)
+    return [timeline.take(devices == device) for device in range(devices[-1] + 1)]
 
 
 def find_unread(table: Table, step_s: float) -> tuple[str, ...]:
@@ -158,20 +168,24 @@ def _join(table: Table, whole: Timeline, parts: list[IndexArray]) -> tuple[Timel
     table, clock = join_clock(table)
     places = np.full(len(table), -1, np.int64)
     starts = []
+    in_turn = [np.zeros(1)]
     count = 0
     for rows in parts:
         timeline, own = order_all(table.take(rows))
         places[rows] = np.where(own < 0, -1, own + count)
         starts.append(timeline.starts + count)
         count += len(timeline.table)
+        if (elapsed := timeline.elapsed) is not None:
+            in_turn.append(elapsed - elapsed[0] + in_turn[-1][-1] + APART_S)
     kept = _in_order(np.arange(len(table)), places)
     ordered = table.take(kept)
-    note = f"{len(parts)} series, as of several devices: no window has rows of two"
+    note = f"{len(parts)} series, as of several devices: no example has rows of two"
     joined = attrs.evolve(
         whole,
         table=ordered.replaced(ordered.columns, note),
         times=None if clock is None else filled(clock.values[kept]),
         starts=np.concatenate(starts),
         ends=None,
+        in_turn=np.concatenate(in_turn[1:]) if len(in_turn) > len(parts) else None,
     )
     return joined, places

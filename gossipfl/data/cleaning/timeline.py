@@ -63,6 +63,7 @@ class Timeline:
     unpaced: if rows between the steps of a model were left out, all rows and which ones remain.
     groups: [n], the recording, person or machine of each row of a fast signal.
     speed: rows of a fast signal for each row of the model, which has another rate.
+    in_turn: `elapsed`, if the rows of several devices follow each other. Years lie between two.
     """
 
     table: Table
@@ -77,6 +78,7 @@ class Timeline:
     groups: NDArray[np.generic] | None = None
     speed: float = 1.0
     is_counted: bool = False
+    in_turn: Times | None = None
 
     @property
     def identifies_rows(self) -> bool:
@@ -92,6 +94,8 @@ class Timeline:
     @property
     def elapsed(self) -> Times | None:
         """f64[n]: seconds since some start, ascending, without midnights and changes of clocks."""
+        if self.in_turn is not None:
+            return self.in_turn
         if self.times is None or self.utc or not len(self.times):
             return self.times
         ends = _falling(self.table.lines)
@@ -140,8 +144,15 @@ class Timeline:
         times = None if self.times is None else self.times[kept]
         ends = None if self.ends is None else self.ends[kept]
         groups = None if self.groups is None else self.groups[kept]
+        in_turn = None if self.in_turn is None else self.in_turn[kept]
         return attrs.evolve(
-            self, table=self.table.take(kept), times=times, starts=starts, ends=ends, groups=groups
+            self,
+            table=self.table.take(kept),
+            times=times,
+            starts=starts,
+            ends=ends,
+            groups=groups,
+            in_turn=in_turn,
         )
 
 

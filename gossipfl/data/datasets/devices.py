@@ -59,6 +59,12 @@ class DeviceRows:
         table = self.timeline.table
         return attrs.evolve(self.timeline, table=table.take(np.arange(len(table))))
 
+    def read_again(self, builder: ExampleBuilder, given: FileFormat) -> DeviceRows:
+        """With the examples of another schema of the same columns.  given: the usual format."""
+        if self.examples is None or self.timeline is None:
+            return self
+        return _with_examples(self, builder, self.format or given)
+
 
 def device_files(data: Path | Arrays) -> dict[str, Path]:
     """The files of a folder, by the name of their device. Empty for anything else."""
@@ -213,6 +219,14 @@ def _of_table(name: str, table: Table, builder: ExampleBuilder, given: FileForma
     """A device without examples is no error, because real fleets have such."""
     try:
         device = DeviceRows(name, None, builder.arranged(table, given, to_learn=True))
+    except TooFewRows:
+        return DeviceRows(name, None, problem=TOO_FEW)
+    return _with_examples(device, builder, given)
+
+
+def _with_examples(device: DeviceRows, builder: ExampleBuilder, given: FileFormat) -> DeviceRows:
+    name = device.name
+    try:
         whole = builder.examples(device.copy_timeline(), given, needs_target=False)
         examples = builder.with_stuck(whole, given).dated
     except TooFewRows:

@@ -192,7 +192,12 @@ def read_arrays(arrays: Arrays, *, schema: Schema, scale: Scale | None = None) -
     if not schema.classes or not targets.size:
         values = _values(source, targets)
         return Dataset(
-            features=features, targets=values, columns=schema.names, source=source, reach=reach
+            features=features,
+            targets=values,
+            columns=schema.names,
+            source=source,
+            reach=reach,
+            history_width=schema.history_width,
         )
     classes, notes, unknown = _classes(source, targets, schema)
     known = classes >= 0
@@ -204,6 +209,7 @@ def read_arrays(arrays: Arrays, *, schema: Schema, scale: Scale | None = None) -
         reach=reach,
         notes=notes,
         unknown=unknown,
+        history_width=schema.history_width,
     )
 
 
@@ -235,6 +241,9 @@ def flat_features(
     if takes_windows(schema) or is_long(schema.shape[::-1]):
         examples = rows_first(examples, schema)
     features = examples.reshape(len(examples), math.prod(examples.shape[1:]))
+    if schema.history_s:  # arrays have no times
+        present = flat_features(source, examples, schema.with_history(0.0), scale)
+        return np.pad(present, ((0, 0), (0, schema.history_width)))
     if features.shape[1] == schema.inputs != schema.readings and examples.ndim == 2:
         return _floats(features, f"{source}, X", gaps=False)  # the feature extractor's, from `read`
     is_other = schema.extractor and examples.ndim == 3 and examples.shape[1:] != schema.shape

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
 from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cleaning.codes import CODES, RARE
@@ -86,6 +86,7 @@ class Conversion:
         for origin in origins:
             lanes.append(_make_lane(origin, self.width, schema, scale))
             self.width += origin.rule.width
+        self._history_width = 0 if schema is None else schema.history_width
         rounded_max = OFFSET_MIN if is_alone else 0.0
         sizes = np.array([[math.inf if origin.is_single else rounded_max] for origin in origins])
         table = np.array(lanes, np.float64)
@@ -112,12 +113,16 @@ class Conversion:
     ) -> tuple[Float32Array, States, int]:
         """The inputs, the states and the number of unfit rows; see `make_inputs`.
 
-        twin: the module with that routine.
+        twin: the module with that routine. The inputs from history are 0.
         """
         inputs = np.empty((len(cells), self.width), np.float32)
         states = np.empty(cells.shape, np.uint8)
         work = np.empty(WORK_WIDTHS * self.width)
-        return inputs, states, twin.make_inputs(self.plan, cells, times, work, states, inputs)
+        unfit = twin.make_inputs(self.plan, cells, times, work, states, inputs)
+        if self._history_width:
+            unknown = np.zeros((len(cells), self._history_width), np.float32)
+            inputs = np.concatenate((inputs, unknown), axis=1)
+        return inputs, states, unfit
 
     def convert_columns(
         self, columns: Sequence[NDArray[Any]], times: Float64Array, out: Float32Array
@@ -138,6 +143,14 @@ class Conversion:
                     found[column] = np.zeros(len(out), np.uint8)
                 found[column][rows] = states[:, column]
         return found
+
+
+def find_gaps(states: States, columns: Sequence[str]) -> dict[str, Mask]:
+    """`Inputs.gaps` for the states u8[n, columns] of cells."""
+    if reference.GAP not in states.tobytes():
+        return {}
+    gaps = states == reference.GAP
+    return {columns[place]: gaps[:, place] for place in gaps.any(0).nonzero()[0].tolist()}
 
 
 def _make_lane(origin: Origin, place: int, schema: Schema | None, scale: Scale | None) -> Lane:

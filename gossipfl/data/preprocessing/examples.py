@@ -103,6 +103,7 @@ def as_dataset(
         source=table.source,
         reach=1 if schema.windowing == WHOLE_ROWS else schema.windowing.reach,
         notes=(*table.notes, *notes),
+        history_width=schema.history_width,
     )
 
 

@@ -111,14 +111,17 @@ def make_features(
     scale: of each input, as a model knows it. Codes that are far from the mean are missing, and the
     mean replaces a missing reading if the recipe has no number for it. Without a scale, the
     column's median does. Its imputer overrules both. Raises DataError, which names file and column.
+    The inputs from history are 0, as those of single rows; see `RunningMeans`.
     """
     scale = scale or agreed_scale(schema)
     table = timeline.table
     columns = _sources(timeline, schema, given)
     names = schema.row_columns or [column.name if column else "" for column in columns]
-    is_changed = schema.recipe or given.unit or given.known.steps
+    is_changed = schema.recipe or schema.history_s or given.unit or given.known.steps
     beside = None if is_changed else _adjacent(names, columns)
     values = np.empty((len(table), schema.width), np.float32) if beside is None else beside
+    present = values[:, : schema.present_width]
+    values[:, schema.present_width :] = 0
     settled = given.codes(table.names)
     has_times = timeline.times is not None and not timeline.daily
     origins = []
@@ -140,7 +143,7 @@ def make_features(
         cells.append(own)
         doubts.append([*other_column(column.name, name, given), *unsure])
     times = NO_TIMES if timeline.times is None else timeline.times
-    states = Conversion(origins, schema, scale).convert_columns(cells, times, values)
+    states = Conversion(origins, schema, scale).convert_columns(cells, times, present)
     missing = np.zeros(len(table), np.int64)
     notes = list[str]()
     absent = dict[str, Mask]()

@@ -25,7 +25,7 @@ def fill_examples(examples: Float32Array, schema: Schema, scale: Scale | None) -
 
     scale: of each input of a row, as the model knows it.
     """
-    rows = examples.reshape(-1, schema.width)
+    rows = examples.reshape(-1, schema.width)[:, : schema.present_width]
     if scale is not None and schema.row_columns and not (schema.extractor or schema.is_signal):
         _remove_codes(rows, schema, scale)
     gaps = np.isnan(rows)
@@ -113,7 +113,7 @@ def code_table(schema: Schema, known: Iterable[tuple[str, float]]) -> Float32Arr
         return None
     rules = schema.named_rules
     places = dict(zip(schema.row_columns, schema.places, strict=True))
-    table = np.full((CODES_MAX, schema.width), UNLIMITED, np.float32)
+    table = np.full((CODES_MAX, schema.present_width), UNLIMITED, np.float32)
     counts = np.zeros(schema.width, np.int64)
     for name, code in known:
         rule = rules.get(name)
@@ -136,7 +136,7 @@ def missing_among(
         if name is None:
             continue
         place = schema.places[schema.row_columns.index(name)][0]
-        row = np.zeros((1, schema.width), np.float32)
+        row = np.zeros((1, schema.present_width), np.float32)
         row[0, place] = number - schema.named_rules[name].offset
         _remove_codes(row, schema, scale)
         if np.isnan(row[0, place]):

@@ -107,6 +107,8 @@ def examples_of(
 
 def _overlapping(builder: ExampleBuilder) -> ExampleBuilder:
     """With it, the last row of a file always ends an example."""
+    if builder.schema.history_s:  # its rows are single, and it follows the machine's means
+        return builder
     windowing = attrs.evolve(builder.schema.windowing, stride=1)
     return type(builder)(attrs.evolve(builder.schema, windowing=windowing))
 

@@ -14,6 +14,7 @@ from gossipfl.data.cleaning.timeline import Timeline, join_clock
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.features import make_features
 from gossipfl.data.preprocessing.inputs import has_totals
+from gossipfl.data.preprocessing.running_means import RunningMeans
 from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.pipe import PipeReader
 from gossipfl.data.table import Table, joined
@@ -57,6 +58,7 @@ def stream_rows(
     reader = PipeReader(lines, name, schema, given, ready, report)
     recent = RecentReadings(given.known.codes)
     totals = RecentTotals(given.own(schema.increases, schema), exact=exact_increases)
+    means = RunningMeans(schema) if schema.history_s else None
     # Rows are read one by one. The caller forms windows.
     windowing = attrs.evolve(schema.windowing, length=1)
     single = attrs.evolve(schema.without_extractor(), windowing=windowing)
@@ -69,6 +71,8 @@ def stream_rows(
         times = None if clock is None else clock.values
         timeline = Timeline(row, times, clock is not None and clock.utc, START)
         features = make_features(timeline, single, reader.given, scale)
+        if means is not None and times is not None:
+            means.fill(features.values, times, features.gaps)
         reader.report(features.notes)
         is_empty = features.empty_rows(schema)[0] and not has_total
         yield PipedRow(row, features.values[0], features.gaps, is_empty)

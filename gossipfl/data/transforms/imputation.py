@@ -19,7 +19,7 @@ NO_TABLES: Final = np.zeros((5, 0), np.float32), np.zeros((0, 0), np.float32)
 
 @frozen(eq=False, kw_only=True)
 class Imputer:
-    """All vectors are f32[width].
+    """All vectors are f32[width], without the inputs from history.
 
     mean, unit: a score is the distance from the mean in this unit, which is above 0.
     low, high: limit the estimates, and the readings from which they are made.

@@ -90,9 +90,9 @@ class Answerer:
         return self.model.outputs(rows) if outputs is None else outputs
 
     def answer(
-        self, requests: Sequence[Any], now_s: float
+        self, requests: Sequence[Any], now_s: float, *, moves: bool = True
     ) -> list[tuple[Document, Question | None]]:
-        """A reply to each request, with its question unless it is refused."""
+        """A reply to each request, with its question unless it is refused. See `Reader.read`."""
         replies: dict[int, tuple[Document, Question | None]] = {}
         groups: dict[tuple[float, bool], dict[int, Question]] = {}
         for place, request in enumerate(requests):
@@ -105,7 +105,7 @@ class Answerer:
         for (level, explains), group in groups.items():
             readings = [requests[place]["readings"] for place in group]
             times_s = [question.time_s for question in group.values()]
-            answers = self.answer_rows(readings, level, explains, now_s, times_s)
+            answers = self.answer_rows(readings, level, explains, now_s, times_s, moves=moves)
             for (place, question), reply in zip(group.items(), answers, strict=True):
                 named = reply if question.id is None else {"id": question.id} | reply
                 replies[place] = named, None if "error" in reply else question
@@ -118,6 +118,8 @@ class Answerer:
         explains: bool,
         now_s: float,
         times_s: Sequence[float | None] = (),
+        *,
+        moves: bool = True,
     ) -> list[Document]:
         """A reply to the readings of each request, as one batch. See `Reader.read`.
 
@@ -125,7 +127,7 @@ class Answerer:
         """
         if not readings:
             return []
-        examples = self.reader.read(readings, self._row_scale, now_s, times_s)
+        examples = self.reader.read(readings, self._row_scale, now_s, times_s, moves=moves)
         refusals = examples.refusals
         replies = []
         for place, assessed in enumerate(self._assess(examples, level)):
@@ -205,7 +207,14 @@ class Answerer:
 
     def _write_reasons(self, reasons: Reasons, place: int) -> Document:
         sizes = map(_brief, reasons.contributions[0, :, place].tolist())
-        pairs = zip(self._own(reasons.columns), sizes, strict=True)
+        schema = self.reader.schema
+        own = schema.reason_names(self.reader.written_names)
+        of_history = {*map(schema.history_reason, schema.history_places)}
+        pairs = [
+            (own.get(name, name), size)
+            for name, size in zip(reasons.columns, sizes, strict=True)
+            if size or name not in of_history  # a single row has none
+        ]
         contributions = dict(sorted(pairs, key=lambda pair: -abs(pair[1])))
         return {"baseline": _brief(reasons.baseline[place]), "contributions": contributions}
 
@@ -220,7 +229,8 @@ class Answerer:
         inputs = []
         for name, places in zip(schema.row_columns, schema.places, strict=True):
             if self.reader.own_names.get(name, name) in self.reader.inputs:
-                weight = _brief(weights[name]) if weights else None
+                of_history = weights.get(schema.history_reason(name), 0.0)
+                weight = _brief(weights[name] + of_history) if weights else None
                 inputs.append(self._describe_input(name, usual[places]) | {"importance": weight})
         return {
             "targets": self._targets,

@@ -144,8 +144,13 @@ class Endpoint:
             found = find_time(question.rows[-1], question.time_s, now_s, reader.zone)
             return Asked(read_inputs(), now_s, reader.spelling, found.time_s, (), found.date_s)
 
-    async def predict(self, requests: Sequence[Any], *, is_quick: bool = False) -> list[Document]:
-        """is_quick: answer in the event loop, because a thread would take longer than the model."""
+    async def predict(
+        self, requests: Sequence[Any], *, is_quick: bool = False, may_teach: bool = True
+    ) -> list[Document]:
+        """is_quick: answer in the event loop, because a thread would take longer than the model.
+
+        may_teach: other callers move no running means.
+        """
         stage = self._stage
         warnings = stage.check_concerns()
         if stage.find_wait() is not None:
@@ -154,10 +159,8 @@ class Endpoint:
                 return await self._keep_ids(requests, wait)
         answerer = stage.answerer()
         now_s = self._context.environment.wall_clock()
-        if is_quick:
-            answers = answerer.answer(requests, now_s)
-        else:
-            answers = await self._context.run_blocking(answerer.answer, requests, now_s)
+        answer = partial(answerer.answer, requests, now_s, moves=may_teach)
+        answers = answer() if is_quick else await self._context.run_blocking(answer)
         stage.note_question(now_s)
         reader = answerer.reader
         replies = []
@@ -392,7 +395,9 @@ class Endpoint:
         return [result for result in results if result.values == values]
 
     async def save(self) -> None:
-        """Store the ids that wait."""
+        """Store the ids that wait, and the running means."""
+        if isinstance(self._stage, WithModel):
+            self._stage.save_means()
         if self._ids is not None:
             await self._ids.save()
 

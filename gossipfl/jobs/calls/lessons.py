@@ -19,15 +19,13 @@ from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.results.marks import AsGiven, as_meant, mark_given
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
-from gossipfl.jobs.calls.limits import READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
+from gossipfl.jobs.calls.limits import AHEAD_S, READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_written_time
 from gossipfl.jobs.calls.times import FoundTime, find_time
 from gossipfl.sources.lessons.calls.rows import is_date
 from gossipfl.sources.lessons.results.store import Overflow
 
-# Seconds by which a caller's clock can be ahead.
-AHEAD_S: Final = 60.0
 # Sets of names whose meaning is remembered.
 NAME_SETS_MAX: Final = 16
 _DIGIT: Final = re.compile(r"\d")

@@ -161,13 +161,14 @@ class Spelling:
 class Plan(NamedTuple):
     """lanes: those that the rows have.  keys: for each column of the schema, or else None.
 
-    ignored: the keys that are no inputs.
+    ignored: the keys that are no inputs.  time_key: the one of a time, if the model takes any.
     """
 
     lanes: list[_Lane]
     keys: list[str | None]
     ignored: list[str]
     spelling: Spelling
+    time_key: str | None
 
 
 class Plans:
@@ -215,12 +216,12 @@ class Plans:
             found.append(key)
             spelled.append(key or own)
         used = {*found}
-        if self.needs_times:
-            used.add(time_key(dict.fromkeys(keys)))
-        ignored = [key for key in keys if key not in used]
+        takes_times = self.needs_times or self._schema.history_s
+        clock = time_key(dict.fromkeys(keys)) if takes_times else None
+        ignored = [key for key in keys if key not in used and key != clock]
         spelling = self._find_spelling(tuple(spelled))
         lanes = [lane for lane, key in zip(spelling.lanes, found, strict=True) if key is not None]
-        return Plan(lanes, found, ignored, spelling)
+        return Plan(lanes, found, ignored, spelling, None if clock in used else clock)
 
     def _find_spelling(self, keys: tuple[str, ...]) -> Spelling:
         if (spelling := self._spellings.get(keys)) is None:

@@ -1,7 +1,9 @@
 """The `Answerer` of the model that answers for one job and one machine now."""
 
+import threading
 from functools import cache, partial
 from http import HTTPStatus
+from typing import Final
 
 from attrs import evolve
 
@@ -9,6 +11,8 @@ from gossipfl.answers.assessing.assessment import assess_like
 from gossipfl.answers.assessing.in_kernel import Units
 from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.running_means import RunningMeans
+from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
 from gossipfl.jobs.answering.quick.folding import Folding
 from gossipfl.jobs.calls.answerer import Answerer
@@ -17,8 +21,12 @@ from gossipfl.jobs.calls.published import FRESH_S, Published
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.running import RunningJob
 from gossipfl.learning.quick.correction import Correction
+from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.source import Source
 from gossipfl.sources.taught import Taught
+
+# Begins the name under which the store keeps the running means of a machine.
+MEANS: Final = "running means"
 
 
 class CorrectedAnswerers:
@@ -161,5 +169,28 @@ class PresentAnswerer:
         schema = model.manifest.schema.for_machine(self._context.machine)
         reader = None if self._answerer is None else self._answerer.reader
         if reader is None or (reader.schema, reader.given) != (schema, given):
-            reader = Reader(schema, given)
+            reader = Reader(schema, given, self._open_means(schema))
         return Answerer(model, reader, self._sure)
+
+    def _open_means(self, schema: Schema) -> RunningMeans | None:
+        if not schema.history_s:
+            return None
+        source = self.source
+        means = None if source is None else source.means
+        if means is None or not means.suits(schema):  # a release is on trial
+            means = RunningMeans(schema, threading.Lock())
+        means.restore(self._context.saved.kept.get(self._means_name))
+        return means
+
+    @property
+    def _means_name(self) -> str:
+        return f"{MEANS} {self._context.machine}"
+
+    def save_means(self) -> None:
+        """Logs and lessons are read again at a start, but questions are not."""
+        history = self._answerer and self._answerer.reader.history
+        state = history and history.means and history.means.encode()
+        kept = self._context.saved.kept
+        if state and state != kept.get(self._means_name):
+            kept[self._means_name] = state
+            self._context.journal.put(Kept(self._means_name, state, can_wait=True))

@@ -13,7 +13,7 @@ from gossipfl.data.cells.units import stated_unit, unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.conversion import NO_TIMES, States
+from gossipfl.data.preprocessing.conversion import NO_TIMES, States, find_gaps
 from gossipfl.data.preprocessing.named_rows import (
     MOMENT,
     Row,
@@ -22,11 +22,13 @@ from gossipfl.data.preprocessing.named_rows import (
     rows_needed,
     table_of,
 )
+from gossipfl.data.preprocessing.running_means import RunningMeans
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
+from gossipfl.jobs.calls.history import QuestionHistory, Timed
 from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.nested import FOR_SEVERAL_ROWS
 from gossipfl.jobs.calls.plans import Plan, Plans, Spelling, as_block, read_cell, refuse_cell
@@ -66,10 +68,14 @@ _Block = tuple[list[int], list[Any], list[float]]
 class Reader:
     """It outlasts the models of one schema, and all threads can use it.
 
-    inputs: see `own_inputs`.
+    inputs: see `own_inputs`.  history: None unless the model has inputs from it.
     """
 
-    def __init__(self, schema: Schema, given: FileFormat) -> None:
+    def __init__(
+        self, schema: Schema, given: FileFormat, means: RunningMeans | None = None
+    ) -> None:
+        """means: those of a node's machine."""
+        self.history = QuestionHistory(schema, given.zone, means) if schema.history_s else None
         self.schema = schema
         self.given = given
         self.zone = given.zone
@@ -91,10 +97,13 @@ class Reader:
         scale: Scale | None,
         now_s: float,
         times_s: Sequence[float | None] = (),
+        *,
+        moves: bool = True,
     ) -> Examples:
-        """An example for the "readings" of each request. None depends on the others.
+        """An example for the "readings" of each request. Only history joins it to others.
 
         scale: `UsableModel.row_scale`.  times_s: the "time" of each request, if any has one.
+        moves: whether later questions continue from the history of these.
         Raises DataError for an object without a form in JSON.
         """
         if self.rows_needed > 1:
@@ -103,6 +112,7 @@ class Reader:
         ignored: list[list[str]] = []
         refusals = {}
         needs_times = self._plans.needs_times
+        timed: dict[int, Timed] = {}
         for place, given in enumerate(readings):
             try:
                 row, plan, cells = self._read_row(given)
@@ -116,6 +126,8 @@ class Reader:
                 ignored.append([])
                 continue
             ignored.append(plan.ignored)
+            if self.history is not None and (times_s or plan.time_key):
+                timed[place] = row, plan, times_s[place] if times_s else None
             if (block := blocks.get(plan.spelling)) is None:
                 block = blocks[plan.spelling] = [place], cells, []
             else:
@@ -123,13 +135,16 @@ class Reader:
                 block[1].extend(cells)
             if time_s is not None:
                 block[2].append(time_s)
-        return self._convert(blocks, scale, ignored, refusals)
+        examples = self._convert(blocks, scale, ignored, refusals)
+        if self.history is not None and timed:
+            answered = {place: each for place, each in timed.items() if place not in refusals}
+            gaps = self.gaps_of(examples.states)
+            self.history.add(examples.inputs, answered, gaps, now_s, moves=moves)
+        return examples
 
     def gaps_of(self, states: States) -> dict[str, Mask]:
         """`Inputs.gaps` for `Examples.states`."""
-        gaps = states == GAP
-        names = self.schema.row_columns
-        return {names[column]: gaps[:, column] for column in gaps.any(0).nonzero()[0].tolist()}
+        return find_gaps(states, self.schema.row_columns)
 
     def _read_row(self, row: Any) -> tuple[Document, Plan, list[Any]]:
         """The flat row, its plan, and a number or None for each column. Raises Refusal."""

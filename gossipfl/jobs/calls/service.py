@@ -16,6 +16,7 @@ from gossipfl.jobs.calls.endpoint import Endpoint
 from gossipfl.jobs.calls.limits import (
     BATCH_MAX,
     BURST_S,
+    GUEST_PREDICT,
     PUBLISH,
     QUEUED_MAX,
     RATE_MAX,
@@ -107,6 +108,7 @@ class Calls:
         self._token = trio.lowlevel.current_trio_token()
         self._calls: dict[str, Callable[[list[Any]], Awaitable[list[Document]]]] = {
             "predict": self._predict,
+            GUEST_PREDICT: partial(self._predict, may_teach=False),
             "learn": self._learn,
             "describe": partial(self._describe, Endpoint.describe),
             "teaching": partial(self._describe, Endpoint.describe_teaching),
@@ -272,15 +274,16 @@ class Calls:
             for endpoint in [*self._endpoints.values()]:
                 await endpoint.save()
 
-    async def _predict(self, requests: list[Any]) -> list[Document]:
+    async def _predict(self, requests: list[Any], *, may_teach: bool = True) -> list[Document]:
+        predict = partial(Endpoint.predict, may_teach=may_teach)
         if len(requests) == 1 and not wants_reasons(requests[0]):
             try:
                 endpoint = self._endpoint_at(*read_address(requests[0]))
-                replies = await endpoint.predict(requests, is_quick=True)
+                replies = await predict(endpoint, requests, is_quick=True)
             except Refusal as refusal:
                 return [refusal.reply(requests[0])]
         else:
-            replies = await self._in_turn(lambda endpoint, own: endpoint.predict(own), requests)
+            replies = await self._in_turn(predict, requests)
         for request in requests[:1]:
             with suppress(Refusal):
                 self._publish_asked(request)

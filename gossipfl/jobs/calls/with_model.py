@@ -184,6 +184,9 @@ class WithModel:
             raise Refusal("", UNTRAINED, UNAVAILABLE)
         return self._present.get()
 
+    def save_means(self) -> None:
+        self._present.save_means()
+
     def publish(self) -> Published | None:
         warnings = self.check_concerns()
         if not self._has_learnt or self.find_wait() is not None:

@@ -16,6 +16,7 @@ from gossipfl.common.backlog import Backlog
 from gossipfl.common.machine_names import ONLY
 from gossipfl.data.dataset import Dataset, mixed_rows, pieces
 from gossipfl.data.preprocessing.blanks import blanked, with_far_blank, without_blanks
+from gossipfl.data.preprocessing.running_means import with_some_single
 from gossipfl.data.row_keys import Keys
 from gossipfl.data.sampling.origin import Arrival
 from gossipfl.data.sampling.readings import NEWEST, Readings
@@ -496,6 +497,7 @@ class TrainingData(Inputs):
         count = sum(map(len, places))
         step = 1 + count // MIXED_MAX if parts[1:] or self._half_for else 0
         rows = mixed_rows(parts, [each[::step] for each in places if step])
+        rows = rows and with_some_single(rows)
         found = None if rows is None else moments_of(rows, self._owner, self._mode)
         return found and evolve(found, count=min(count, COUNT_MAX))
 
@@ -556,7 +558,8 @@ class TrainingData(Inputs):
 
     def _training_rows(self, former: Dataset | None = None) -> Dataset | None:
         found = {name: each.train for name, each in self._readings.items()}
-        return self._allowed("training", found, former)
+        rows = self._allowed("training", found, former)
+        return rows and with_some_single(rows)
 
     def _find_logged_values(self) -> Float32Array | None:
         """The targets of `held_back` for a shown error. None unless screening has limited some."""

@@ -47,7 +47,7 @@ def answer_rows(
     if is_assessed:
         fits &= len(states) == len(rows) and excesses.shape == (len(rows), len(ranges[0]))
         fits &= _fits(ranges, intervals, level, width, count)
-        fits &= _fits_doubts(doubts, width, states.shape[1])
+        fits &= _fits_doubts(doubts, width, count, states.shape[1])
     if not fits:
         return UNEQUAL
     state = open_state(work, room)
@@ -72,9 +72,9 @@ def answer_rows(
             inside[place] = drawn[place]
         excess, beyond = _move_inside(ranges, inside, at(excesses, row * excesses.shape[1]))
         has_gaps = _find_gaps(doubts, at(states, row * states.shape[1]), gaps)
-        draws = len(doubts[1]) if has_gaps else int(excess > 0)
+        draws = len(doubts[2]) if has_gaps else int(excess > 0)
         for output in range(count):
-            variances[output] = 0.0
+            variances[output] = ((1.0 - rows[row, width - 1]) * doubts[1][output]) ** 2
         for draw in range(draws):
             _draw(doubts, draw, inside, gaps, at(work, 13 * room), drawn)
             is_held = is_held and find_outputs(model, state, drawn, others)
@@ -107,12 +107,13 @@ def _fits(ranges, intervals, level, width, count):
 
 
 @register_jitable
-def _fits_doubts(doubts, width, columns):
-    owners, background, imputer = doubts
-    fits = len(owners) == background.shape[1] == width and len(background) > 0
+def _fits_doubts(doubts, width, count, columns):
+    owners, history_effects, background, imputer = doubts
+    fits = len(owners) <= background.shape[1] == width and len(background) > 0
+    fits &= len(history_effects) == count
     for owner in owners:
         fits &= 0 <= owner < columns
-    return fits and fits_imputer(imputer, width)
+    return fits and fits_imputer(imputer, len(owners))
 
 
 @register_jitable
@@ -144,8 +145,10 @@ def _distance(difference, deviation, reach):
 @register_jitable
 def _find_gaps(doubts, states, gaps):
     """Marks the inputs that stand in for a reading. Returns whether there are any."""
-    owners = doubts[0]
+    owners, _, background, _ = doubts
     has_gaps = False
+    for place in range(len(owners), background.shape[1]):
+        gaps[place] = 0.0
     for place in range(len(owners)):
         state = states[owners[place]]
         is_gap = (state == GAP) | (state == UNKNOWN)
@@ -157,7 +160,7 @@ def _find_gaps(doubts, states, gaps):
 @register_jitable
 def _draw(doubts, draw, inside, gaps, work, out):
     """The row with readings that its gaps could have had.  work: five times its width."""
-    _, background, imputer = doubts
+    _, _, background, imputer = doubts
     vectors, precision = imputer
     for place in range(background.shape[1]):
         out[place] = background[draw, place]

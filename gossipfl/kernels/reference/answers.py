@@ -38,7 +38,8 @@ class Tables(NamedTuple):
     reach: the most deviations by which a reading counts as out of range.
     errors: f64[k, 2, bins], predictions and the usual error at each. Empty without intervals.
     edges, factors: f64[k, ranges - 1] and f64[k, ranges, levels], see `Intervals`.
-    owners, background: i64[w] and f32[b, w], see `Columns`.
+    owners, background: i64[v] and f32[b, w], see `Columns`. The other inputs are from history.
+    history_effects: f64[k], see `Experience`. They count as far as the last input is below 1.
     vectors, precision: of the imputer, see `estimate`. They have the width 0 without one.
     unit_weights, unit_biases, unit_heads: f32[w, u], f64[u] and f32[u, k] of further ReLUs of the
         scaled readings, which the last layer adds.  offsets: f32[k], which it adds too.
@@ -61,6 +62,7 @@ class Tables(NamedTuple):
     edges: Any
     factors: Any
     owners: Any
+    history_effects: Any
     background: Any
     vectors: Any
     precision: Any
@@ -95,7 +97,8 @@ def _answer_row(tables: Tables, level: Any, row: Any, states: Any, excess: Any, 
     outputs = _outputs(tables, row[None])[0]
     excess[:] = _distances(tables, row, limits[LOW], limits[HIGH])
     beyond = _distances(tables, row, limits[KNOWN_LOW], limits[KNOWN_HIGH])
-    gaps = ((states == GAP) | (states == UNKNOWN))[tables.owners]
+    gaps = np.zeros(len(row), np.bool_)
+    gaps[: len(tables.owners)] = ((states == GAP) | (states == UNKNOWN))[tables.owners]
     flags = BEYOND * bool(excess.any()) + REPLACED * bool(gaps.any())
     changes = (_outputs(tables, _draw(tables, row, gaps)) if flags else outputs[None]) - outputs
     if np.isnan(changes).any():
@@ -109,6 +112,7 @@ def _answer_row(tables: Tables, level: Any, row: Any, states: Any, excess: Any, 
     if len(tables.errors):
         weights, normal = level
         variance = (changes**2).mean(0) + (beyond**2).sum() * tables.targets[FACTOR] ** 2
+        variance += ((1 - row[-1]) * tables.history_effects) ** 2
         widths = np.hypot(stretch * _widths(tables, outputs, weights), normal * np.sqrt(variance))
         if not (widths < OUTPUT_MAX).all():
             return TOO_LARGE
@@ -123,12 +127,14 @@ def _draw(tables: Tables, row: Any, gaps: Any) -> Any:
     inside[tables.places] = np.clip(row[tables.places], tables.limits[LOW], tables.limits[HIGH])
     if not gaps.any():
         return inside[None]
-    others = tables.background
-    if len(tables.precision):
-        estimates = others.copy()
-        estimate(tables.vectors, tables.precision, estimates, np.tile(gaps, (len(others), 1)))
-        others = others + (inside - estimates) * tables.vectors[ESTIMATED]
-        others = np.clip(others, tables.vectors[LOWEST], tables.vectors[HIGHEST])
+    others = tables.background.copy()
+    if width := len(tables.precision):
+        present = others[:, :width]
+        estimates = present.copy()
+        flags = np.tile(gaps[:width], (len(others), 1))
+        estimate(tables.vectors, tables.precision, estimates, flags)
+        present += (inside[:width] - estimates) * tables.vectors[ESTIMATED]
+        np.clip(present, tables.vectors[LOWEST], tables.vectors[HIGHEST], out=present)
     return np.where(gaps, others, inside)
 
 

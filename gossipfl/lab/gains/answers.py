@@ -30,6 +30,8 @@ WITHOUT_LABELS: Final[dict[Verdict, str]] = {
     "no gain": "It is not much better",
 }
 
+ABOUT_MEANS: Final = "Does a device gain by the last readings of its sensors?"
+
 
 def ask(findings: Findings, case: Case) -> str:
     """The question of this case."""
@@ -50,6 +52,14 @@ def answer(case: Case) -> str:
         span = describe_range(evidence)
         measured += f" ({span}, depending on the date)" if " to " in span else " at each date"
     return "; ".join(filter(None, (f"{conclude(case)}: {measured}", name_devices(case)))) + "."
+
+
+def answer_on_means(findings: Findings) -> str:
+    """What running means are worth to a device by itself, or "" if they were not tested."""
+    means = findings.means
+    if means is None or means.gain is None:
+        return ""
+    return f"{'Yes' if means.gain.is_clear else 'No'}: {means.notes[0]}."
 
 
 def conclude(case: Case) -> str:

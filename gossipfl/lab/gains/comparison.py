@@ -120,6 +120,7 @@ def _findings(
         inputs=schema.row_columns,
         revealing=revealing,
         summands=() if revealing else find_summands(schema, holdouts),
+        means=fleet.history,
     )
 
 

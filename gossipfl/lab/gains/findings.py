@@ -10,6 +10,7 @@ from gossipfl.lab.gains.cases import Column
 from gossipfl.lab.gains.evidence import Dated, Errors, Evidence, error_of, mean_errors, weigh
 from gossipfl.learning.quality import ROWS_MIN
 from gossipfl.learning.verdicts import NEGLIGIBLE, Verdict
+from gossipfl.offline_training.history_choice import HistoryChoice
 
 CaseName = Literal["history", "few_rows", "no_labels"]
 # In the order of the table.
@@ -100,7 +101,7 @@ class Findings:
     few, simple: see `Holdout.few` and `Holdout.name_simple`.
     left_out: see `Fleet`.
     inputs: the columns that the models get, if these have names.  revealing: see `find_revealing`.
-    summands: see `find_summands`.
+    summands: see `find_summands`.  means: what the test of running means has found.
     """
 
     devices: Sequence[Device]
@@ -116,6 +117,7 @@ class Findings:
     inputs: Sequence[str] = ()
     revealing: Sequence[str] = ()
     summands: Sequence[str] = ()
+    means: HistoryChoice | None = None
 
     @property
     def cases(self) -> tuple[Case, Case, Case]:

@@ -33,10 +33,14 @@ from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
+from gossipfl.offline_training.history_choice import HistoryChoice, choose_history, logs_of_devices
 from gossipfl.offline_training.spec import TrainSpec
+from gossipfl.tasks.conflicts import check, features_of
 from gossipfl.tasks.holdout import LAST_QUARTER, SUCCESSIVE, Holdout, Stretch
+from gossipfl.tasks.manifests import DEFAULT_CLUSTER
 from gossipfl.tasks.registry import chosen_task, task_of
 from gossipfl.tasks.sound_rows import describe
+from gossipfl.tasks.spec import ClusterSpec
 
 if TYPE_CHECKING:
     from gossipfl.data.schema_inference.recordings import FolderProposal
@@ -60,7 +64,7 @@ class Fleet:
     holdouts: by the name of each device that takes part, with the last quarter of its rows.
     successive: the same for the `SUCCESSIVE` stretches, of each device with enough rows.
     left_out: why each other device does not.
-    notes: on how the files were read.
+    notes: on how the files were read.  history: what the test of running means has found.
     """
 
     manifest: Manifest
@@ -69,6 +73,7 @@ class Fleet:
     left_out: Mapping[str, str]
     notes: Sequence[str] = ()
     successive: Mapping[str, Sequence[Holdout]] = field(factory=dict)
+    history: HistoryChoice | None = None
 
     @property
     def dates(self) -> int:
@@ -89,12 +94,24 @@ class Fleet:
         return name in self.successive or date == self.dates - 1
 
 
-def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
+def read_fleet(
+    data: Named, column: str | None, spec: TrainSpec, cluster: ClusterSpec = DEFAULT_CLUSTER
+) -> Fleet:
     """data: a path or arrays with all devices, or one path for each; see `find_devices`.
 
-    column: see `read_devices`. Raises ConfigError and DataError.
+    column: see `read_devices`.  cluster: has the protection that is compared too.
+    Raises ConfigError and DataError.
     """
+    check(features_of(spec, cluster) & {"history", "privacy"})
     manifest, devices, notes = read_whole_devices(data, column, spec)
+    history = HistoryChoice(manifest)
+    if spec.history is None and not cluster.privacy:
+        logs = logs_of_devices(devices, spec.format)
+        history = choose_history(manifest, lambda _: logs, is_protected=cluster.secure_aggregation)
+    if history.manifest is not manifest:
+        manifest = history.manifest
+        builder = task_of(manifest.schema).builder
+        devices = [device.read_again(builder, spec.format) for device in devices]
     holdouts = {}
     successive = {}
     left_out = {each.name: each.problem for each in devices if each.problem}
@@ -127,7 +144,7 @@ def read_fleet(data: Named, column: str | None, spec: TrainSpec) -> Fleet:
             f"a comparison needs two devices with enough labelled rows, but found "
             f"{first_names(found, 4)}; {REMEDY}"
         )
-    return Fleet(manifest, spec, holdouts, left_out, notes, successive)
+    return Fleet(manifest, spec, holdouts, left_out, notes, successive, history)
 
 
 def _hold_back(

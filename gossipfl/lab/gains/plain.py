@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from gossipfl.lab.gains.answers import answer, ask, write_conclusion
+from gossipfl.lab.gains.answers import ABOUT_MEANS, answer, answer_on_means, ask, write_conclusion
 from gossipfl.lab.gains.evidence import Evidence
 from gossipfl.lab.gains.findings import Case, Device, Findings
 
@@ -16,10 +16,23 @@ def as_plain(findings: Findings) -> dict[str, Any]:
         "cases": {case.name: _case(findings, case) for case in findings.cases},
         "devices": [_device(findings, device) for device in findings.devices],
         "inputs": [*findings.inputs],
+        "running_means": _means(findings),
         "revealing_inputs": [*findings.revealing, *findings.summands],
         "left_out": dict(findings.left_out),
         "ratio": findings.history.mean_errors("together", "alone").ratio,
         "conclusion": write_conclusion(findings),
+    }
+
+
+def _means(findings: Findings) -> dict[str, Any] | None:
+    means = findings.means
+    if means is None or means.gain is None:
+        return None
+    return {
+        "question": ABOUT_MEANS,
+        "answer": answer_on_means(findings),
+        "change": -means.gain.share,
+        "used": bool(means.manifest.schema.history_s),
     }
 
 

@@ -7,7 +7,15 @@ from typing import Final
 
 from gossipfl.common.listing import escaped, first_names
 from gossipfl.fleet.gain import CLASSES_SHOWN, write_error
-from gossipfl.lab.gains.answers import answer, ask, describe_errors, describe_range, name_rivals
+from gossipfl.lab.gains.answers import (
+    ABOUT_MEANS,
+    answer,
+    answer_on_means,
+    ask,
+    describe_errors,
+    describe_range,
+    name_rivals,
+)
 from gossipfl.lab.gains.findings import Case, Device, Findings
 from gossipfl.learning.verdicts import Gain, Verdict
 
@@ -22,13 +30,14 @@ RESULTS: Final[dict[Verdict, str]] = {
 
 
 def write_table(findings: Findings) -> str:
-    """The three answers, a row for each device, and remarks."""
+    """The answers, a row for each device, and remarks."""
     lines = []
-    for case in findings.cases:
-        lines.append(ask(findings, case))
-        lines += textwrap.wrap(
-            answer(case), LINE_LENGTH, initial_indent="  ", subsequent_indent="  "
-        )
+    answers = [(ask(findings, case), answer(case)) for case in findings.cases]
+    if about_means := answer_on_means(findings):
+        answers.append((ABOUT_MEANS, about_means))
+    for question, text in answers:
+        lines.append(question)
+        lines += textwrap.wrap(text, LINE_LENGTH, initial_indent="  ", subsequent_indent="  ")
     if rivals := [*name_rivals(findings)]:
         lines += ["", *rivals]
     caption = f"{capitalised(findings.measure)}, for each device with its history:"

@@ -16,6 +16,7 @@ from gossipfl.cluster.privacy.learner import PrivateLearner
 from gossipfl.common.arrays import IndexArray
 from gossipfl.data.dataset import Dataset, draw_validation
 from gossipfl.data.datasets.partition import Parts, share_rows
+from gossipfl.data.preprocessing.running_means import with_some_single
 from gossipfl.data.sampling.block import Block, ends_with_extremes, ends_with_newest
 from gossipfl.data.transforms.pipeline import own_scale, prepare
 from gossipfl.data.transforms.statistics import (
@@ -205,6 +206,10 @@ class Population:
         return train, held
 
     def _divide(self, node: int) -> tuple[Dataset, Dataset | None, Division]:
+        train, held, division = self._draw(node)
+        return with_some_single(train), held, division
+
+    def _draw(self, node: int) -> tuple[Dataset, Dataset | None, Division]:
         rows = self.parts[node]
         share = self.own_validation
         if not share:

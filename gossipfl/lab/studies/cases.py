@@ -14,6 +14,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.options import flag_of, options_of, shared_values
 from gossipfl.common.plugins import Given
+from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import device_files, joined_devices, read_devices
 from gossipfl.data.datasets.groups import Groups, read_groups
@@ -40,6 +41,13 @@ from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
+from gossipfl.offline_training.history_choice import (
+    Log,
+    TimesSeen,
+    choose_history,
+    logs_of_devices,
+    logs_of_file,
+)
 from gossipfl.protocol.compression.plugin import check_own_codec
 from gossipfl.protocol.gossip.allowance import Limits
 from gossipfl.protocol.gossip.selection import RANDOM, SELECTIONS
@@ -136,11 +144,27 @@ def make_run(
 
 def _manifest(spec: SimulationSpec) -> Manifest:
     learning = _learning(spec)
-    if spec.rows.partition != "by-group" or spec.cluster.start is not None:
-        return spec.rows.manifest("simulation", learning, spec.cluster)
     data = spec.rows.source
-    show = partial(note_remarks, data)
-    return manifest_of_devices("simulation", data, spec.rows.group, learning, spec.cluster, show)
+    seen = TimesSeen(partial(note_remarks, data))
+    if spec.rows.partition != "by-group" or spec.cluster.start is not None:
+        manifest = spec.rows.manifest("simulation", learning, spec.cluster, seen)
+    else:
+        column = spec.rows.group
+        manifest = manifest_of_devices("simulation", data, column, learning, spec.cluster, seen)
+    if learning.history is not None or not seen.has_times:
+        return manifest
+    choice = choose_history(manifest, partial(_read_logs, spec), is_protected=manifest.has_groups)
+    note_once(str(data), *choice.notes)
+    return choice.manifest
+
+
+def _read_logs(spec: SimulationSpec, builder: ExampleBuilder) -> list[Log]:
+    data = spec.rows.source
+    given = spec.learning.format
+    if spec.rows.partition == "by-group":
+        return logs_of_devices(read_devices(data, builder, spec.rows.group, given), given)
+    assert isinstance(data, Path)
+    return logs_of_file(data, given)(builder)
 
 
 def _are_devices(spec: SimulationSpec, schema: Schema) -> bool:
@@ -153,7 +177,8 @@ def _are_devices(spec: SimulationSpec, schema: Schema) -> bool:
         return data.groups is None and bool(files)
     if has_examples(data, schema) or schema.is_signal:
         return False
-    return schema.windowing != Windowing() or (spec.rows.group is None and bool(files))
+    joins_rows = schema.windowing != Windowing() or bool(schema.history_s)
+    return joins_rows or (spec.rows.group is None and bool(files))
 
 
 def _rows_of_devices(

@@ -31,7 +31,7 @@ from gossipfl.fleet.home_assistant import (
 from gossipfl.fleet.label_entities import label_entities, label_values
 from gossipfl.fleet.view import DeviceView, Silent
 from gossipfl.fleet.words import in_zone, present_zone
-from gossipfl.jobs.calls.limits import Refusal, is_id
+from gossipfl.jobs.calls.limits import GUEST_PREDICT, Refusal, is_id
 from gossipfl.jobs.calls.requests import decode, split_batch
 from gossipfl.monitoring.home_assistant.call_rights import (
     NEEDS_LOGIN,
@@ -133,6 +133,8 @@ class ShownNode:
             with suppress(Refusal):
                 request = decode(body)
             return Refusal("", self._closed[name], HTTPStatus.FORBIDDEN).reply(request)
+        if "learn" in self._closed:
+            name = GUEST_PREDICT
         if self._takes_commands:
             return await self._agent.call(name, body)
         return await _call_without_ids(partial(self._agent.call, name), body)

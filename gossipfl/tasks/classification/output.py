@@ -81,7 +81,7 @@ class ClassReporter(Reporter):
     def describe(self) -> str:
         schema = self.schema
         aim = f"one of {len(schema.classes)} classes ({first_names(schema.classes, 6)})"
-        return f"Predicts {schema.target[0]}: {aim}, from {schema.inputs} inputs"
+        return f"Predicts {schema.target[0]}: {aim}, from {schema.describe_inputs()}"
 
     def describe_outcome(self, outcome: Outcome, kept: str, test: Sequence[Line]) -> list[Line]:
         first, *others = super().describe_outcome(outcome, kept, test)

@@ -1,13 +1,13 @@
 """Makes the training examples of lessons, and finds those that have to wait for a definition."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from itertools import compress
 from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array
+from gossipfl.common.arrays import Float32Array, Mask
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.measures import with_units
@@ -84,6 +84,7 @@ class LessonExamples:
         self.today = today
         self._schema = source.schema
         self._taught = source.taught
+        self._means = source.means
         self._builder = task_of(source.schema).builder
         self._targets = source.written_targets
         self._readings_needed = lesson_readings_needed(source.schema)
@@ -99,13 +100,21 @@ class LessonExamples:
         if len(lessons) == 1:
             singles = self._find_singles(tuple(first.readings[-1]), first.spellings)
             if (made := singles.make_example(first, self._readings_needed)) is not None:
-                example, has_gap = made
-                self._taught.note_gaps([first.since_s], [has_gap])
+                example, gaps = made
+                self._taught.note_gaps([first.since_s], [bool(gaps)])
+                self._add_history(lessons, example.dataset.features, gaps)
                 return example, {}
         examples, waiting = self._join_as_table(lessons)
         if waiting and self._schema.independent:
             return self._with_blanks(examples, lessons), waiting
         return examples, waiting
+
+    def _add_history(
+        self, lessons: Sequence[Result], rows: Float32Array, gaps: Mapping[str, Mask]
+    ) -> None:
+        """Only a lesson that states its time has any."""
+        if self._means is not None:
+            self._means.fill(rows, np.array([each.time_s for each in lessons], np.float64), gaps)
 
     def _with_blanks(self, examples: Arrival | None, lessons: Sequence[Result]) -> Arrival:
         """A fresh example for each lesson. Those that wait are blank."""
@@ -141,10 +150,13 @@ class LessonExamples:
         if not lessons:
             return None, waiting
         inputs = self._builder.inputs(table_of(_rows_of(lessons, schema), rules), given, None)
+        inputs.values[:, schema.inputs - schema.history_width :] = 0  # a call's moment gives none
         has_gap = np.zeros(len(lessons), np.bool_)
         for flags in inputs.gaps.values():
             has_gap |= flags[-len(lessons) :]
         self._taught.note_gaps((lesson.since_s for lesson in lessons), has_gap.tolist())
+        gaps = {name: flags[-len(lessons) :] for name, flags in inputs.gaps.items()}
+        self._add_history(lessons, inputs.values[-len(lessons) :], gaps)
         # A new text would teach the inputs that stand for any text.
         for name, flags in find_unknown_texts(inputs.values, schema, inputs.gaps).items():
             lack = Lack(f"{given.own([name], schema)[0]} has a new text. {_ADDED}")

@@ -8,11 +8,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from gossipfl.common.arrays import Mask
 from gossipfl.data.cells.numbers import OFFSET_MIN
 from gossipfl.data.cells.words import Names
 from gossipfl.data.dataset import Dataset, Targets
 from gossipfl.data.format import FileFormat
-from gossipfl.data.preprocessing.conversion import Conversion, find_slots
+from gossipfl.data.preprocessing.conversion import Conversion, find_gaps, find_slots
 from gossipfl.data.preprocessing.examples import WHOLE_ROWS
 from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import (
@@ -32,7 +33,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.table import Column, Table
 from gossipfl.errors import DataError
 from gossipfl.kernels import engine
-from gossipfl.kernels.reference.cells import GAP, UNKNOWN
+from gossipfl.kernels.reference.cells import UNKNOWN
 from gossipfl.sources.lessons.calls.spelling import format_of_readings, format_of_values
 from gossipfl.tasks.registry import has_plain_outputs
 
@@ -60,6 +61,8 @@ class SingleLessons:
         self._zone = given.zone
         self._has_clock = any(rule.kind == "clock" for rule in schema.rules)
         self._names = schema.names
+        self._columns = schema.row_columns
+        self._history_width = schema.history_width
         self._classes = {word: place for place, word in enumerate(schema.classes)}
         self._targets: Sequence[_Target] = ()
         self._conversion: Conversion | None = None
@@ -69,8 +72,10 @@ class SingleLessons:
                 keys = [key or "" for key in self._keys]
                 self._conversion = conversion_of(keys, schema, given, None)
 
-    def make_example(self, lesson: Result, readings_needed: float) -> tuple[Arrival, bool] | None:
-        """With whether it has a gap. None if a table has to judge it, as for a new text."""
+    def make_example(
+        self, lesson: Result, readings_needed: float
+    ) -> tuple[Arrival, dict[str, Mask]] | None:
+        """With `Inputs.gaps`. None if a table has to judge it, as for a new text."""
         if self._conversion is None or not self._targets or any(lesson.units):
             return None
         row = lesson.readings[-1]
@@ -89,7 +94,13 @@ class SingleLessons:
         if (labelled := read(lesson.values)) is None:
             return None
         targets, columns = labelled
-        dataset = Dataset(features=features, targets=targets, columns=self._names, source=SOURCE)
+        dataset = Dataset(
+            features=features,
+            targets=targets,
+            columns=self._names,
+            source=SOURCE,
+            history_width=self._history_width,
+        )
         places = np.zeros(1, np.int64)
         times = np.array([lesson.since_s])
         origin = Origin(
@@ -101,7 +112,7 @@ class SingleLessons:
             times=times,
             utc=True,
         )
-        return Arrival(dataset, origin), GAP in states.tobytes()
+        return Arrival(dataset, origin), find_gaps(states, self._columns)
 
     def _read_cell(self, key: str | None, rule: ColumnRule, row: Row, time_s: float) -> Cell:
         """A text remains only where a number belongs."""

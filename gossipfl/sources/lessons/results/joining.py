@@ -13,6 +13,7 @@ from attrs import Factory, define, evolve
 
 from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.common.time_units import DAY_S
+from gossipfl.data.builder import CONTEXT_ROWS
 from gossipfl.data.cleaning.measures import with_units
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.cursors.files import Stamp, data_files, rotated_logs
@@ -94,7 +95,8 @@ class Joiner:
     def __init__(self, source: Source) -> None:
         self._source = source
         self._schema = source.schema
-        self._builder = task_of(source.schema).builder.keeping_blanks(has_labels=True)
+        builder = task_of(source.schema).builder
+        self._builder = builder.keeping_blanks(has_labels=True).following(source.means)
         self._ends = Ends()
         self._lessons: LessonExamples | None = None
         self._spans: dict[Path, tuple[Stamp, float, float]] = {}
@@ -296,11 +298,12 @@ class Joiner:
         builder = self._builder
         windowing = self._schema.windowing
         selection = builder.selection(given)
+        earlier = CONTEXT_ROWS if self._schema.history_s else windowing.rows + 1
         if windowing.stride == 1:  # otherwise windows are counted from the first row
             for table in self._ends.read(path, builder, given, selection):
                 timeline = builder.arranged(table, given)
                 times = timeline.unix_times(given.zone)
-                if times is not None and np.searchsorted(times, since_s) > windowing.rows + 1:
+                if times is not None and np.searchsorted(times, since_s) > earlier:
                     yield timeline, times
                     return
         timeline = builder.arranged(load(path, selection, given, self._schema.grid)[0], given)
