@@ -11,7 +11,7 @@ def check_own_classes(config: NodeConfig, agreement: Agreement) -> None:
         return
     # Few nodes need these.
     from gossipfl.protocol.compression.plugin import check_own_codec
-    from gossipfl.protocol.coordinator.rules import make_rule
+    from gossipfl.protocol.coordinator.rules import validate_rule
     from gossipfl.protocol.gossip.selection import is_random
     from gossipfl.tasks.conflicts import check
 
@@ -20,7 +20,7 @@ def check_own_classes(config: NodeConfig, agreement: Agreement) -> None:
         features.add("scheme=plain")
     if config.rule:
         features.add("peer rule")
-        make_rule(config.rule, 1)
+        validate_rule(config.rule)
     if not is_random(config.selection):
         features.add("selection")
     check_own_codec(config.scheme)

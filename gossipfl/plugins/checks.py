@@ -265,14 +265,16 @@ def check_codec(name: Given, keep_ratio: float = 0.02) -> dict[str, float]:
 
 def check_rule(name: Given) -> None:
     """Combines rounds of 1, 2 and 9 updates: different, equal, empty and extreme ones."""
-    combine = open_rule(name)
+    combine = open_rule(name, np.random.default_rng(1))
     rng = np.random.default_rng(0)
     for count in (1, 2, 9):
         weights = rng.dirichlet(np.ones(count))
         updates = rng.normal(size=(count, 100)).astype(np.float32)
         for factor in (0.0, 1.0, ENTRY_MAX):
             combine(np.float32(factor) * updates, weights.copy())
-        step = combine(np.tile(updates[0], (count, 1)), weights)
+        # The first object can remember the extreme updates, as momentum does.
+        combine_first = open_rule(name, np.random.default_rng(1))
+        step = combine_first(np.tile(updates[0], (count, 1)), weights)
         _require(step @ updates[0] > 0, "if all updates are equal, return one in their direction")
 
 

@@ -122,7 +122,7 @@ def test_groups_and_boards_refuse_a_codec(codec, refused, tmp_path, monkeypatch)
 
 def test_a_rule_gets_shortened_updates_and_the_weights_of_its_round(offer):
     offer("lab-rule", "gossipfl.rules", "own", RULE.format("weights @ updates"))
-    rule = make_rule("lab-rule/own", 2)
+    rule = make_rule("lab-rule/own", 2, np.random.default_rng(0))
     for _ in range(2):
         rule.add(Delta(np.int32([0]), np.float32([4]), 2), 10, 1.0)
         rule.add(Delta(np.int32([1]), np.float32([8]), 2), 30, 0.5)

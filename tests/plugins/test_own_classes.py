@@ -5,6 +5,7 @@ import math
 import runpy
 import subprocess
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 import msgpack
@@ -129,6 +130,46 @@ def test_a_function_and_a_class_are_one_rule_with_the_exchanges_of_real_nodes():
     assert outcome(runs[0]) == outcome(runs[1]) == outcome(runs[2])
     assert outcome(runs[0]) == outcome(simulate(rule=Mean, selection="random"))
     assert runs[0].sent_bytes[-1] == simulate(scheme="plain").sent_bytes[-1]
+
+
+@pytest.mark.parametrize(
+    ("place", "objects"), [({}, 6), ({"scheme": "plain"}, 6), ({"baseline": "fedavg"}, 1)]
+)
+def test_each_simulated_node_keeps_its_own_rule_with_a_seeded_generator(place, objects):
+    def draws(seed: int) -> list[list[float]]:
+        drawn = {}
+
+        class Drawing(Rule):
+            def combine(self, updates, weights):
+                drawn.setdefault(self, []).append(self.rng.random())
+                return weights @ updates
+
+        simulate(rule=Drawing, seed=seed, **place)
+        return [*drawn.values()]
+
+    first = draws(1)
+    numbers = [number for of_node in first for number in of_node]
+    assert len(first) == objects
+    assert len({*numbers}) == len(numbers) > 3 * objects
+    assert draws(1) == first
+    assert draws(2)[0][0] not in numbers
+
+
+def test_a_rule_can_be_frozen_or_have_a_generator_of_its_own():
+    @dataclass(frozen=True)
+    class Frozen(Rule):
+        def combine(self, updates, weights):
+            return self.rng.choice(updates)
+
+    class Own(Rule):
+        rng = "its own"
+
+        def combine(self, updates, weights):
+            assert self.rng == "its own"
+            return weights @ updates
+
+    check_rule(Frozen)
+    check_rule(Own)
 
 
 def test_a_codec_keeps_a_generator_of_its_own():

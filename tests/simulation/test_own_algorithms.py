@@ -107,6 +107,26 @@ async def test_a_restart_applies_nothing_twice(tmp_path, autojump_clock, keeps_r
         assert bool(calls) == keeps_rule
 
 
+async def test_a_node_keeps_its_rule_until_it_restarts(tmp_path, autojump_clock):
+    drawn = {}
+
+    class Drawing(Rule):
+        def combine(self, updates, weights):
+            drawn.setdefault(self, []).append(self.rng.random())
+            return weights @ updates
+
+    cluster = cluster_of(tmp_path, 3, manifest=PLAIN, rule=Drawing)
+    async with cluster.open():
+        await cluster.start()
+        await trio.sleep(60)
+        assert len(drawn) == len({numbers[0] for numbers in drawn.values()}) == 3
+        assert min(map(len, drawn.values())) > 3
+        await cluster.kill(cluster.devices[0])
+        await cluster.start(cluster.devices[0])
+        await trio.sleep(60)
+    assert len(drawn) == 4
+
+
 async def test_models_from_before_a_release_do_not_undo_it(tmp_path, autojump_clock):
     rule, calls = recording_mean()
     cluster = cluster_of(tmp_path, 3, manifest=PLAIN, rule=rule)

@@ -113,7 +113,7 @@ def _open_mixer(context: Context, training: LocalTraining) -> Mixer:
     if context.config.rule and context.job.has_model:
         from gossipfl.protocol.coordinator.whole_models import merge_of  # few nodes need it
 
-        rule = merge_of(context.config.rule, agreement.parameters)
+        rule = merge_of(context.config.rule, agreement.parameters, context.rng.spawn(1)[0])
     scheme: Scheme = agreement.make_scheme(limit=limit, setup=setup, has_rule=rule is not None)
     is_seed = context.job.coordinator is not None
     is_protected = replica.robust is None and rule is None and not is_seed

@@ -9,7 +9,7 @@ from attrs import frozen
 from gossipfl.cluster.agreement import NO_SETUP, CodecSetup
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.errors import ConfigError
-from gossipfl.lab.simulation.baselines.aggregation import PREFIX, Aggregation
+from gossipfl.lab.simulation.baselines.aggregation import PREFIX, Aggregation, checked_rule
 from gossipfl.lab.simulation.baselines.alone import ALONE, CENTRAL, Alone
 from gossipfl.lab.simulation.baselines.choco import Choco
 from gossipfl.lab.simulation.baselines.deepsqueeze import DeepSqueeze
@@ -31,7 +31,6 @@ from gossipfl.lab.simulation.checks import number_of
 from gossipfl.lab.simulation.coordinated import Coordinated
 from gossipfl.lab.simulation.world import Algorithm
 from gossipfl.protocol.compression import Codec
-from gossipfl.protocol.coordinator.whole_models import merge_of
 
 
 @frozen
@@ -95,9 +94,9 @@ def make_baseline(text: str, manifest: Manifest, setup: CodecSetup = NO_SETUP) -
     Raises ConfigError.
     """
     if text.startswith(PREFIX):
-        return Aggregation(merge_of(text.removeprefix(PREFIX), manifest.parameters))
+        return Aggregation(checked_rule(text.removeprefix(PREFIX)))
     if text.startswith(SERVER):
-        return FedAvg(merge_of(text.removeprefix(SERVER), manifest.parameters))
+        return FedAvg(checked_rule(text.removeprefix(SERVER)))
     if text in (ALONE, CENTRAL):
         return Alone()
     if text in PLAIN:

@@ -24,7 +24,7 @@ from gossipfl.kernels.entry_points.simulation import are_compiled
 from gossipfl.kernels.toolchain.presence import DISABLED, MISSING
 from gossipfl.lab.simulation.algorithms import make_baseline
 from gossipfl.lab.simulation.attacks.base import Attack
-from gossipfl.lab.simulation.baselines.aggregation import PREFIX, AnyRule, make_merge
+from gossipfl.lab.simulation.baselines.aggregation import PREFIX, AnyRule, checked_rule
 from gossipfl.lab.simulation.baselines.alone import ALONE, CENTRAL, Alone
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.churn import Churn, Presence
@@ -394,7 +394,7 @@ def _make_algorithm(experiment: Experiment) -> Algorithm:
         rule = None
         if experiment.rule is not None:
             check({"peer rule", f"scheme={manifest.scheme}", *manifest.protection.features})
-            rule = make_merge(experiment.rule, manifest.parameters)
+            rule = checked_rule(experiment.rule)
         selection = experiment.selection
         return Gossip(manifest, resend_s, experiment.limits, setup, selection=selection, rule=rule)
     if manifest.privacy:

@@ -7,6 +7,7 @@ from typing import Final
 from gossipfl.cluster.agreement import NO_SETUP, CodecSetup
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.plugins import Given
+from gossipfl.lab.simulation.baselines.aggregation import AnyRule, make_merge
 from gossipfl.lab.simulation.caching_codec import CachingCodec
 from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.lying import LyingScheme
@@ -41,7 +42,7 @@ class SimulatedNode:
         resend_s: float,
         *,
         selection: Given | None = None,
-        rule: Merge | None = None,
+        rule: AnyRule | None = None,
     ) -> None:
         self.member = world.members[number]
         self.applied = self.resynced = 0
@@ -59,7 +60,7 @@ class SimulatedNode:
         self._mean_s = world.intervals_s[number]
         self._rng = stream(world.seed, "node", number)
         self._selector = Selector(selection, stream(world.seed, "selection", number))
-        self._rule = rule
+        self._rule = None if rule is None else make_merge(rule, world, number)
         self._histories: defaultdict[int, History] = defaultdict(History)
         self._exchanges: dict[int, Exchange] = {}
         self._offered_s: dict[int, float] = {}
@@ -170,7 +171,7 @@ class Gossip:
         setup: CodecSetup = NO_SETUP,
         *,
         selection: Given | None = None,
-        rule: Merge | None = None,
+        rule: AnyRule | None = None,
     ) -> None:
         self.nodes: list[SimulatedNode] = []
         self._manifest = manifest

@@ -26,7 +26,7 @@ from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.exports.model_files import read_model_file
 from gossipfl.lab.notes import note_once, note_remarks
-from gossipfl.lab.simulation.baselines.aggregation import Aggregation, AnyRule, make_merge
+from gossipfl.lab.simulation.baselines.aggregation import Aggregation, AnyRule, checked_rule
 from gossipfl.lab.simulation.baselines.fedavg import FedAvg
 from gossipfl.lab.simulation.churn import Churn, OnOff
 from gossipfl.lab.simulation.experiment import Experiment, MakeAlgorithm
@@ -120,7 +120,7 @@ def make_run(
     experiment = Experiment(
         manifest=manifest,
         nodes=nodes,
-        algorithm="gossip" if has_peer_rule else _algorithm(spec.baseline, spec.rule, manifest),
+        algorithm="gossip" if has_peer_rule else _algorithm(spec.baseline, spec.rule),
         codec=codec,
         selection=spec.selection,
         rule=spec.rule if has_peer_rule else None,
@@ -316,9 +316,7 @@ def _has_peer_rule(spec: SimulationSpec) -> bool:
     return spec.rule is not None and spec.baseline in (None, "gossip") and is_like_nodes
 
 
-def _algorithm(
-    baseline: str | MakeAlgorithm | None, rule: AnyRule | None, manifest: Manifest
-) -> str | MakeAlgorithm:
+def _algorithm(baseline: str | MakeAlgorithm | None, rule: AnyRule | None) -> str | MakeAlgorithm:
     if rule is None:
         return baseline or "gossip"
     if baseline not in (None, "fedavg"):
@@ -326,10 +324,10 @@ def _algorithm(
     if isinstance(rule, str):
         return f"{baseline or 'rule'}:{rule}"
     kind = FedAvg if baseline else Aggregation
-    make_merge(rule, 1)  # a mistake shows before any run
+    checked_rule(rule)
 
     def make() -> Algorithm:
-        return kind(make_merge(rule, manifest.parameters))
+        return kind(rule)
 
     make.__name__ = name_of(rule)
     return make

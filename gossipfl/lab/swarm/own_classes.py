@@ -4,7 +4,7 @@ from attrs import evolve, frozen
 
 from gossipfl.common.class_files import split_class_file
 from gossipfl.protocol.compression.plugin import check_own_codec
-from gossipfl.protocol.coordinator.rules import make_rule
+from gossipfl.protocol.coordinator.rules import validate_rule
 from gossipfl.protocol.gossip.selection import is_random
 from gossipfl.tasks.spec import ClusterSpec
 
@@ -22,7 +22,7 @@ class OwnClasses:
         """Raises ConfigError if one cannot be loaded."""
         check_own_codec(scheme)
         if rule is not None:
-            make_rule(rule, 1)
+            validate_rule(rule)
         codec = scheme if split_class_file(scheme) else None
         return cls(codec, None if is_random(selection) else selection, rule)
 

@@ -129,11 +129,11 @@ class Coordinator:
     """
 
     def __init__(self, settings: CoordinatorSettings, size: int, rng: np.random.Generator) -> None:
-        """size: length of the model. rng: selects clients among those that wait."""
+        """size: length of the model. rng: selects among waiting clients, and seeds the rule."""
         self._settings = settings
         self._rng = rng
         self._size = size
-        self._rule = make_rule(settings.rule, size)
+        self._rule = make_rule(settings.rule, size, rng.spawn(1)[0])
         self._optimizer = ServerOptimizer(
             settings.optimizer, settings.learning_rate, settings.tau, size
         )

@@ -18,11 +18,15 @@ PLUGIN_RULES: Final[Registry[Rule]] = Registry("rule", "gossipfl.rules", f"{__na
 
 
 class Rule(ABC):
-    """Combines the updates of a round. Each round has a new object, so a restart loses nothing.
+    """Combines the updates of a round. Each node or seed has an object until it stops.
 
     On a seed, they are those of its clients. Between peers, an update is a model minus the node's
     own one. The first is then that of the node itself, and has only zeros.
+
+    rng: a seeded generator, which is set after `__init__`. Each node has another.
     """
+
+    rng: np.random.Generator
 
     @abstractmethod
     def combine(self, updates: NDArray[np.float32], weights: Floats) -> ArrayLike:
@@ -32,13 +36,15 @@ class Rule(ABC):
         """
 
 
-def open_rule(given: Given) -> Combine:
-    """The `combine` of a plug-in, with a checked result. Both raise PluginError."""
+def open_rule(given: Given, rng: np.random.Generator) -> Combine:
+    """The `combine` of a new object of a plug-in, with a checked result. Both raise PluginError."""
     plugin = PLUGIN_RULES.load(given)
+    rule = plugin.create()
+    if not hasattr(rule, "rng"):  # a rule can have one of its own
+        object.__setattr__(rule, "rng", rng)  # it can be a frozen dataclass
 
     def combine(updates: NDArray[np.float32], weights: Floats) -> Floats:
         size = updates.shape[1]
-        rule = plugin.create()
         try:
             step = np.array(rule.combine(updates, weights), np.float64)
         except Exception as error:  # a plug-in can raise anything

@@ -159,13 +159,20 @@ def _squared_distances(rows: NDArray[np.float32]) -> NDArray[np.float64]:
     return np.array(found)
 
 
-def make_rule(text: Given, size: int) -> Rule:
+def validate_rule(text: Given) -> None:
+    """Raises ConfigError unless the setting gives a rule."""
+    make_rule(text, 1, np.random.default_rng(0))
+
+
+def make_rule(text: Given, size: int, rng: np.random.Generator) -> Rule:
     """The rule for a setting such as `trimmed:0.2`, and vectors of `size`. Raises ConfigError.
 
-    The setting has to be the owner's, see `Registry.load`.
+    The setting has to be the owner's, see `Registry.load`. A plug-in can keep state, so each node
+    or seed needs its own result.
+    rng: for a plug-in.
     """
     if not isinstance(text, str):
-        return _installed(text, size)
+        return _installed(text, size, rng)
     match text.split(":"):
         case ["mean"]:
             return Mean(size)
@@ -180,14 +187,14 @@ def make_rule(text: Given, size: int) -> Rule:
             return MultiKrum(size, _count(text, attackers, 0), 1)
         case ["multi-krum", attackers, kept]:
             return MultiKrum(size, _count(text, attackers, 0), _count(text, kept, 1))
-    return _installed(text, size)
+    return _installed(text, size, rng)
 
 
-def _installed(name: Given, size: int) -> Rule:
+def _installed(name: Given, size: int, rng: np.random.Generator) -> Rule:
     from gossipfl.protocol.coordinator.plugin import PLUGIN_RULES, open_rule
 
     try:
-        return Installed(size, open_rule(name))
+        return Installed(size, open_rule(name, rng))
     except NotInstalled:
         if is_full_name(str(name)):
             raise

@@ -12,9 +12,9 @@ from gossipfl.protocol.coordinator.names import NAMES, RULES, Name
 
 def _check_rule(_: object, __: object, value: str) -> None:
     if value != "mean":  # a usual seed loads the engine only after it has read its settings
-        from gossipfl.protocol.coordinator.rules import make_rule
+        from gossipfl.protocol.coordinator.rules import validate_rule
 
-        make_rule(value, 1)
+        validate_rule(value)
 
 
 @frozen(kw_only=True)

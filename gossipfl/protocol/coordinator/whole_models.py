@@ -14,15 +14,15 @@ from gossipfl.protocol.gossip.peer_rule import Merge, Weights
 ROUNDING: Final = 1e-9  # of weights whose sum is 1
 
 
-def merge_of(rule: Given, size: int) -> Merge:
-    """Applies a rule to models of this size. Both raise ConfigError.
+def merge_of(rule: Given, size: int, rng: np.random.Generator) -> Merge:
+    """Applies the rule of one node to models of this size. Both raise ConfigError.
 
     The rule gets their differences to the own model. That comes first, if it has a weight.
     """
-    made = make_rule(rule, size)
-    places = np.arange(size, dtype=np.int32)
+    made = make_rule(rule, size, rng)
 
     def merge(own: Vector, models: NDArray[np.float32], weights: Weights) -> ArrayLike:
+        places = np.arange(size, dtype=np.int32)
         own_weight = 1 - float(weights.sum())
         if own_weight > ROUNDING:
             made.add(Delta(places, np.zeros_like(own), size), own_weight, 1.0)

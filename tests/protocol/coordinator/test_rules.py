@@ -12,6 +12,7 @@ from gossipfl.protocol.coordinator.names import NAMES
 from gossipfl.protocol.coordinator.rules import Mean, make_rule
 
 SIZE = 12
+RNG = np.random.default_rng(0)
 RULES = ("mean", "median", "trimmed:0.2", "krum:1", "multi-krum:1:3")
 
 
@@ -21,7 +22,7 @@ def dense(values) -> Delta:
 
 
 def combine(rule: str, rows, samples=None) -> np.ndarray:
-    made = make_rule(rule, len(rows[0]))
+    made = make_rule(rule, len(rows[0]), RNG)
     for row, weight in zip(rows, samples or [1] * len(rows), strict=True):
         made.add(dense(row), weight, 1.0)
     assert made.count == len(rows)
@@ -47,7 +48,7 @@ def test_missing_entries_count_as_zero():
 def test_a_rule_keeps_nothing_after_a_round(
     rule,
 ):
-    made = make_rule(rule, 2)
+    made = make_rule(rule, 2, RNG)
     for value in (1.0, 5.0):
         made.add(dense([value, -value]), 3, 1.0)
         np.testing.assert_allclose(made.finish(), [value, -value])
@@ -90,7 +91,7 @@ def test_krum_keeps_one_update_and_multi_krum_averages_several():
 )  # fmt: skip
 def test_errors_name_unknown_rules(name):
     with pytest.raises(ConfigError, match=r"rule"):
-        make_rule(name, 1)
+        make_rule(name, 1, RNG)
 
 
 @pytest.mark.parametrize("name", NAMES)

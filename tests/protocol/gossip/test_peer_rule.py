@@ -14,6 +14,7 @@ from gossipfl.protocol.gossip.peer_rule import UnmergedGossip, merge_newest
 from gossipfl.protocol.gossip.replica import Replica
 
 SCHEME = UnmergedGossip(DenseCodec(2))
+RNG = np.random.default_rng(0)
 
 
 def hear(history: History, model: list[float], rows: int) -> History:
@@ -31,7 +32,7 @@ def test_the_newest_models_count_by_rows_and_only_after_news(replica):
     histories = [hear(History(), [100, 0], 10), hear(History(), [0, 8], 20), History()]
     hear(histories[0], [4, 0], CLAIM_ALL)
     for _ in range(2):
-        merge_newest(merge_of("mean", 2), replica, SCHEME, histories)
+        merge_newest(merge_of("mean", 2, RNG), replica, SCHEME, histories)
         assert replica.parameters.tolist() == replica.start().tolist() == [1, 4]
 
 
@@ -45,7 +46,8 @@ def test_a_huge_model_does_not_overflow_a_rule(replica):
             assert np.isfinite(np.linalg.norm(updates, axis=1)).all()
             return updates[0]
 
-    merge_newest(merge_of(Shortest, 2), replica, SCHEME, [hear(History(), [3e38, -3e38], 10)])
+    merge = merge_of(Shortest, 2, RNG)
+    merge_newest(merge, replica, SCHEME, [hear(History(), [3e38, -3e38], 10)])
 
 
 @pytest.mark.parametrize("result", [[1.0], [np.nan, 0], [1e39, 0], None])
@@ -57,5 +59,5 @@ def test_a_wrong_result_leaves_the_model_as_it_is(replica, result):
     with pytest.raises(
         ConfigError, match=r"Wrong \(.*test_peer_rule.py:\d+\) must return 2 finite"
     ):
-        merge_newest(merge_of(Wrong, 2), replica, SCHEME, [hear(History(), [1, 1], 10)])
+        merge_newest(merge_of(Wrong, 2, RNG), replica, SCHEME, [hear(History(), [1, 1], 10)])
     assert not replica.parameters.any()

@@ -14,7 +14,10 @@ from gossipfl.common.plugins import Given
 from gossipfl.errors import ConfigError
 from gossipfl.lab.simulation.baselines.dense import Vector, pack, unpack
 from gossipfl.lab.simulation.baselines.synchronous import Synchronous
+from gossipfl.lab.simulation.chance import stream
 from gossipfl.lab.simulation.lying import claimed_model
+from gossipfl.lab.simulation.world import World
+from gossipfl.protocol.coordinator.rules import validate_rule
 from gossipfl.protocol.coordinator.whole_models import merge_of
 from gossipfl.protocol.gossip.peer_rule import Merge
 
@@ -28,9 +31,14 @@ class Aggregation(Synchronous):
     rule: gets at least one other model, and the weights of the topology's mixing matrix.
     """
 
-    def __init__(self, rule: Merge) -> None:
+    def __init__(self, rule: AnyRule) -> None:
         super().__init__()
         self._rule = rule
+
+    def prepare(self) -> None:
+        """Each node has its own state of the rule."""
+        nodes = range(len(self.members))
+        self._merges = [make_merge(self._rule, self.world, node) for node in nodes]
 
     def speak(self, node: int) -> None:
         """Send the model. An attacker can claim a different model to each neighbour."""
@@ -48,7 +56,7 @@ class Aggregation(Synchronous):
         own = self.parameters(node)
         weights = self.world.views.weights(node)
         shares = [weights.get(other, 0.0) for other in heard]
-        own[:] = apply_rule(self._rule, own, list(heard.values()), shares)
+        own[:] = apply_rule(self._merges[node], own, list(heard.values()), shares)
 
 
 def apply_rule(
@@ -67,12 +75,20 @@ def apply_rule(
     return checked_model(found, own.size, rule)
 
 
-def make_merge(rule: AnyRule, size: int) -> Merge:
-    """Merges models of this size by a rule, or by a program's function. Both raise ConfigError."""
+def checked_rule(rule: AnyRule) -> AnyRule:
+    """Raises ConfigError for a wrong rule, so that the mistake shows before any run."""
     if isinstance(rule, str | type):
-        return merge_of(rule, size)
-    if not callable(rule):
+        validate_rule(rule)
+    elif not callable(rule):
         raise ConfigError(f"a rule is a name, a class or a function, not {rule!r:.40}")
+    return rule
+
+
+def make_merge(rule: AnyRule, world: World, node: int) -> Merge:
+    """Merges the models of one node by a rule or a program's function. Both raise ConfigError."""
+    size = len(world.initial)
+    if isinstance(rule, str | type):
+        return merge_of(rule, size, stream(world.seed, "rule", node))
     return lambda own, models, weights: checked_model(rule(own, models, weights), size, rule)
 
 

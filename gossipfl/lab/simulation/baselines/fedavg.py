@@ -13,12 +13,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from gossipfl.lab.simulation.baselines.aggregation import apply_rule
+from gossipfl.lab.simulation.baselines.aggregation import AnyRule, apply_rule, make_merge
 from gossipfl.lab.simulation.baselines.dense import Vector, pack, seal, unpack
 from gossipfl.lab.simulation.lying import claimed_model
 from gossipfl.lab.simulation.measurement import Vectors
 from gossipfl.lab.simulation.world import World
-from gossipfl.protocol.gossip.peer_rule import Merge
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.wire.messages import Request
 
@@ -30,7 +29,7 @@ class FedAvg:
     rule: see Aggregation. The coordinator's own model has no weight. None: the average.
     """
 
-    def __init__(self, rule: Merge | None = None) -> None:
+    def __init__(self, rule: AnyRule | None = None) -> None:
         self._rule = rule
         self.merged_messages = self.late_messages = 0
 
@@ -40,6 +39,8 @@ class FedAvg:
         sent_models: for each node, the coordinator's model when it last could reach that node.
         """
         self.world = world
+        rule = self._rule
+        self._merge = None if rule is None else make_merge(rule, world, self._coordinator)
         self.central = Replica(world.initial, samples=1, step_size=0, activity=0)
         self.sent_models = [Vectors.copy_of(self.central)] * len(world.members)
         self._results: dict[int, Request] = {}
@@ -110,12 +111,12 @@ class FedAvg:
     def merged(self) -> NDArray[np.floating[Any]]:
         """The next model, from the results that arrived."""
         heard, shares = self.results()
-        if self._rule is None:
+        if self._merge is None:
             mean = np.zeros(len(self.central.parameters))
             for payload, share in zip(heard, shares, strict=True):
                 mean += unpack(payload) * share
             return mean
-        return apply_rule(self._rule, self.central.parameters, heard, shares)
+        return apply_rule(self._merge, self.central.parameters, heard, shares)
 
     def results(self) -> tuple[list[bytes], list[np.float64]]:
         """The payloads that arrived in this round, and each node's share of their samples."""
