@@ -60,6 +60,7 @@ class SummaryCodec:
                 self.inputs.append(key_of(name, rule.unit, rule.offset, name in schema.increases))
             if rule.values or rule.marked:
                 self._categories.append(list(places))
+        self.inputs += map(key_of, names[schema.present_width :])
 
     @property
     def capacity(self) -> int:
