@@ -4,7 +4,9 @@ Supports functions registered with @app.train() and @app.evaluate(), and client_
 https://flower.ai/docs/framework/ref-api/flwr.clientapp.ClientApp.html
 """
 
+import inspect
 from collections.abc import Mapping, Sequence
+from copy import copy
 from typing import Any, Final
 
 from flwr.app import Array as FlowerArray
@@ -14,6 +16,7 @@ from flwr.clientapp import ClientApp
 from gossipfl.adapters.context import MissingSetting, NodeContext
 from gossipfl.adapters.learner import Trained
 from gossipfl.adapters.metrics import evaluation, loss_in, rows_in
+from gossipfl.adapters.project import MASKING
 from gossipfl.adapters.running_statistics import names_for_app
 from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.errors import ConfigError, TrainingFailed
@@ -57,17 +60,36 @@ class MissingRecord(KeyError):
 
 
 class FlowerModel:
-    """A ClientApp and the context that it keeps between messages."""
+    """A ClientApp and the context that it keeps between messages.
+
+    masking: its mod of Flower's secure aggregation, or "". That needs a server, so it does not run.
+    """
 
     def __init__(self, app: object, layout: ArrayLayout, context: NodeContext) -> None:
         """Raises ConfigError if `app` is not a ClientApp."""
         if not isinstance(app, ClientApp):
             raise ConfigError(f"--flower names a {type(app).__name__}, not a flwr ClientApp")
-        self._app = app
+        self.masking = ""
+        self._app = copy(app)
+        self._app._call = app._call and self._unmasked(app._call)
+        registered = app._registered_funcs.items()
+        self._app._registered_funcs = {name: self._unmasked(call) for name, call in registered}
         self._names = names_for_app(layout.names)
         self._context = flower_context(context)
         self._sent = context.sent
         self.rounds = 0
+
+    def _unmasked(self, call: Any) -> Any:
+        """A function of the app with all its other mods, which Flower nests in closures."""
+        is_mod = inspect.isfunction(call) and call.__code__.co_freevars == ("_ffn", "_mod")
+        if not is_mod:
+            return call
+        inner, mod = (cell.cell_contents for cell in call.__closure__)
+        rest = self._unmasked(inner)
+        if not MASKING.fullmatch(getattr(mod, "__name__", "")):
+            return lambda message, context: mod(message, context, rest)
+        self.masking = mod.__name__
+        return rest
 
     def initial_arrays(self) -> dict[str, Any]:
         """The initial arrays of an app with a client_fn whose client has get_parameters."""

@@ -6,9 +6,10 @@ https://flower.ai/docs/framework/ref-api/flwr.serverapp.ServerApp.html
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any, Final, NoReturn
 
 from flwr.app import Array, ArrayRecord, Context
+from flwr.server.workflow import DefaultWorkflow
 from flwr.serverapp import ServerApp
 from flwr.serverapp.strategy import Strategy
 
@@ -17,6 +18,8 @@ from gossipfl.adapters.metrics import named_metrics
 from gossipfl.common.signatures import signature_of
 
 Evaluate = Callable[[int, dict[str, Any]], dict[str, float]]
+# Among the arguments of a start: a strategy of flwr.server, which has them itself.
+LEGACY: Final = "legacy strategy"
 
 
 class _Started(BaseException):
@@ -34,10 +37,10 @@ def server_arrays(app: object, context: Context) -> dict[str, Any]:
     """Arrays by name with which the app starts its strategy, or {} if it gives none."""
     if not isinstance(app, ServerApp):
         return {}
-    # Flower has no public attribute for apps with a server_fn.
-    if app._server_fn is not None:
-        return _parameters(app._server_fn(context).strategy)
-    arrays = _start_arguments(app, context).get("initial_arrays", {})
+    arguments = _start_arguments(app, context)
+    if LEGACY in arguments:
+        return _parameters(arguments[LEGACY])
+    arrays = arguments.get("initial_arrays", {})
     return {name: array.numpy() for name, array in arrays.items()}
 
 
@@ -45,15 +48,16 @@ def server_evaluation(app: object, context: Context) -> Evaluate | None:
     """The app's `evaluate_fn`, for a round and arrays by name. None if it has none."""
     if not isinstance(app, ServerApp):
         return None
-    if app._server_fn is not None:
-        strategy = app._server_fn(context).strategy
+    arguments = _start_arguments(app, context)
+    if LEGACY in arguments:
+        strategy = arguments[LEGACY]
         if strategy is None:
             return None
         is_flowers = type(strategy).evaluate.__module__.startswith("flwr.")
         if is_flowers and getattr(strategy, "evaluate_fn", True) is None:
             return None
         return partial(_evaluate_parameters, strategy)
-    function = _start_arguments(app, context).get("evaluate_fn")
+    function = arguments.get("evaluate_fn")
     return None if function is None else partial(_evaluate_record, function)
 
 
@@ -78,6 +82,8 @@ def _numbers(metrics: Mapping[str, Any]) -> dict[str, float]:
 
 def _start_arguments(app: ServerApp, context: Context) -> dict[str, Any]:
     """The arguments by name with which the app starts its strategy."""
+    if app._server_fn is not None:  # Flower has no public attribute for it
+        return {LEGACY: app._server_fn(context).strategy}
     found: dict[str, Any] = {}
     with _strategies_that_only_note(found), suppress(_Started):
         app(_NoGrid(), context)
@@ -93,19 +99,26 @@ def _parameters(strategy: Any) -> dict[str, Any]:
 
 @contextmanager
 def _strategies_that_only_note(found: dict[str, Any]) -> Iterator[None]:
-    """In this block, the start of any strategy stores its arguments, and ends the app."""
+    """In this block, the start of a strategy or workflow stores its arguments, and ends the app."""
     names = list(signature_of(Strategy.start).parameters)
 
     def start(*arguments: Any, **keywords: Any) -> NoReturn:
         found.update(zip(names, arguments, strict=False), **keywords)
         raise _Started
 
+    def run(_: object, grid: object, context: Any) -> NoReturn:
+        found[LEGACY] = context.strategy
+        raise _Started
+
+    original_run = DefaultWorkflow.__call__
+    DefaultWorkflow.__call__ = run
     changed = {kind: kind.__dict__["start"] for kind in _kinds(Strategy) if "start" in vars(kind)}
     for kind in changed:
         kind.start = start
     try:
         yield
     finally:
+        DefaultWorkflow.__call__ = original_run
         for kind, original in changed.items():
             kind.start = original
 

@@ -16,7 +16,7 @@ from gossipfl.adapters.first_arrays import model_arrays, named_arrays, numbered
 from gossipfl.adapters.learner import ClientModel, ForeignLearner, ForeignModel, Trained, guarded
 from gossipfl.adapters.loading import load, make
 from gossipfl.adapters.metrics import count, evaluation, loss_in
-from gossipfl.adapters.project import find_project, with_project_settings
+from gossipfl.adapters.project import find_masking, find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
 from gossipfl.adapters.sklearn import EstimatorModel
 from gossipfl.adapters.torch import ModuleModel
@@ -105,7 +105,9 @@ def make_learner(manifest: ForeignManifest, source: str, context: NodeContext) -
 
     def opened() -> ForeignModel:
         own = evolve(context, state={})
-        return guarded("start", open_model, manifest.framework, found, manifest.layout, own)
+        model = guarded("start", open_model, manifest.framework, found, manifest.layout, own)
+        check_masking(manifest, source, getattr(model, "masking", ""))
+        return model
 
     learner = ForeignLearner(manifest.layout, opened(), corrected=manifest.corrected)
     try:
@@ -123,6 +125,19 @@ def make_learner(manifest: ForeignManifest, source: str, context: NodeContext) -
             f"all devices, also for classes that one of them lacks. With the cluster's, {failure}"
         )
     raise TrainingFailed(failure)
+
+
+def check_masking(manifest: ForeignManifest, source: str, removed: str = "") -> None:
+    """Raises ConfigError if the app has Flower's secure aggregation, and the cluster has none.
+
+    removed: such a mod that the app's source may not show.
+    """
+    if not manifest.has_groups and (masking := removed or find_masking(source)):
+        raise ConfigError(
+            f"this app uses {masking}, but cluster {manifest.cluster} is without secure "
+            "aggregation, so members would get its updates. Make a cluster with "
+            "--secure-aggregation"
+        )
 
 
 def _difference(manifest: ForeignManifest, source: str, context: NodeContext) -> str:
@@ -171,10 +186,12 @@ def find_named(
     context: NodeContext,
     *,
     trained: bool = False,
+    may_train: bool = True,
 ) -> dict[str, Any]:
     """The arrays that the app `source` trains, by name.
 
     trained: whether an estimator has to be fitted.
+    may_train: whether they may be the result of a client's training.
 
     `arrays` can name a function that returns them.
 
@@ -187,7 +204,7 @@ def find_named(
         found = load(source)
         named = guarded("making of arrays", _of_task, framework, found, context, trained)
     else:
-        named = _of_client(framework, source, context)
+        named = _of_client(framework, source, context, may_train=may_train)
     return name_statistics(named)
 
 
@@ -198,7 +215,9 @@ def _of_task(framework: str, found: Any, context: NodeContext, trained: bool) ->
     return model.initial_arrays()
 
 
-def _of_client(framework: str, source: str, context: NodeContext) -> dict[str, Any]:
+def _of_client(
+    framework: str, source: str, context: NodeContext, *, may_train: bool
+) -> dict[str, Any]:
     """The arrays of a client: its own answer, the model in the app's modules, the arrays with which
     its server starts, or the result of its first training.
     """
@@ -214,6 +233,8 @@ def _of_client(framework: str, source: str, context: NodeContext) -> dict[str, A
         with suppress(TrainingFailed, ConfigError, ImportError):
             if found := guarded("server", arrays_of_server, find_project(source).server, context):
                 return found
+        if not may_train:
+            raise
         with suppress(TrainingFailed, ConfigError):  # most clients need arrays for training
             trained = guarded("training", model.train, [])
             if trained.arrays:

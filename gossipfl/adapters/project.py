@@ -6,7 +6,7 @@ https://flower.ai/docs/framework/how-to-configure-pyproject-toml.html
 import ast
 import importlib.util
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from itertools import product
 from pathlib import Path
 from typing import Any, Final
@@ -21,6 +21,7 @@ from gossipfl.common.files import read_start
 from gossipfl.common.listing import first_names
 from gossipfl.common.toml import read_toml
 from gossipfl.errors import ConfigError
+from gossipfl.protocol.wire.groups import SIZE_MIN
 
 CONFIG: Final = "[tool.flwr.app.config]"
 SOURCE_MAX: Final = 16 * 2**20
@@ -29,11 +30,12 @@ EVALUATION: Final = ("on_evaluate_config_fn", "evaluate_config")
 TRAINING: Final = ("on_fit_config_fn", "train_config", "proximal_mu")
 # Prefixes of a strategy's keywords that need no note: nodes apply them, or never wait for clients.
 APPLIED: Final = (*EVALUATION, *TRAINING, "initial_", "min_", "evaluate_fn")
-# Flower's strategies and workflows that protect the clients' updates, and the mods that need them.
-PROTECTING: Final = re.compile(
-    r"DifferentialPrivacy\w*(Clipping|Base)|DPFedAvg(Fixed|Adaptive)|SecAgg(Plus)?Workflow"
-    r"|(secagg|secaggplus|fixedclipping|adaptiveclipping)_mod"
+# Flower's strategies that add noise to the clients' updates, and the mods that need them.
+NOISING: Final = re.compile(
+    r"DifferentialPrivacy\w*(Clipping|Base)|DPFedAvg(Fixed|Adaptive)|(fixed|adaptive)clipping_mod"
 )
+# Its secure aggregation.
+MASKING: Final = re.compile(r"SecAgg(Plus)?Workflow|secagg(plus)?_mod")
 # The rounds that are checked for values that cannot be computed.
 PROBED: Final = (1, 2, 10, 1000)
 
@@ -45,15 +47,35 @@ def _parse(source: str) -> ast.Module:
         return ast.parse("")
 
 
-def _refuse_protection(sources: Iterable[str]) -> None:
+def _find_names(source: str, pattern: re.Pattern[str]) -> str:
+    """Those names in the project of an app that match, for people, or ""."""
+    texts = _sources(source, find_project(source).server)
+    names = {_name(node) for text in texts for node in ast.walk(_parse(text))}
+    used = sorted(filter(pattern.fullmatch, names))
+    return first_names(used, 5) if used else ""
+
+
+def find_masking(source: str) -> str:
+    """The parts of Flower's secure aggregation that an app names, or "". Raises ConfigError."""
+    return _find_names(source, MASKING)
+
+
+def describe_masking(source: str) -> str:
+    """What replaces the app's secure aggregation, or "" if it has none."""
+    masking = find_masking(source)
+    return masking and (
+        f"gossipfl's secure aggregation replaces {masking}. Updates are summed in fixed groups, "
+        f"so a sum may cover only {SIZE_MIN} devices"
+    )
+
+
+def _refuse_noising(source: str) -> None:
     """Raises ConfigError if an app relies on its server for the privacy of its updates."""
-    names = {_name(node) for source in sources for node in ast.walk(_parse(source))}
-    if used := sorted(filter(PROTECTING.fullmatch, names)):
+    if used := _find_names(source, NOISING):
         raise ConfigError(
-            f"this app uses {first_names(used, 5)}, but no ServerApp runs here, so members would "
-            "get its updates without differential privacy or secure aggregation. Remove that from "
-            "the app, and add noise in the client with LocalDpMod or Opacus. Or train a model of "
-            "gossipfl with --privacy or --secure-aggregation"
+            f"this app uses {used}, but no ServerApp runs here, so members would get its updates "
+            "without differential privacy. Remove that from the app, and add noise in the client, "
+            "with Opacus or Flower's LocalDpMod. That also works with --secure-aggregation"
         )
 
 
@@ -156,7 +178,7 @@ def with_project_settings(source: str, context: NodeContext) -> NodeContext:
     source: "package.module:name" of the app, which is not imported.
     """
     _refuse_other_package(source)
-    _refuse_protection(_sources(source, find_project(source).server))
+    _refuse_noising(source)
     settings, server = _read_server(source, context.run_config)
     return attrs.evolve(context, run_config=server.config(1, True) | settings, sent=server.config)
 

@@ -46,7 +46,8 @@ def averaged_statistics(layout: ArrayLayout) -> dict[int, Array]:
     arrays = layout.join(layout.initial(0), layout.local())
     named = (at for at, name in enumerate(layout.names) if any(x in name for x in OTHER_NAMES))
     places = {*find_statistics(arrays), *named}
-    return {place: arrays[place] for place in sorted(places) if layout.specs[place].shared}
+    shared = {at for at, spec in enumerate(layout.specs) if spec.shared and not spec.is_summed}
+    return {place: arrays[place] for place in sorted(places & shared)}
 
 
 def find_statistics(arrays: Sequence[Array]) -> dict[int, str]:

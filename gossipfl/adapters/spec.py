@@ -4,11 +4,11 @@ import sys
 from collections.abc import Set
 from typing import TYPE_CHECKING, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import setting
-from gossipfl.tasks.conflicts import refuse
+from gossipfl.tasks.conflicts import explained, refuse
 from gossipfl.tasks.spec import FROM_APP, ClusterSpec
 
 if TYPE_CHECKING:  # `--help` loads this file
@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # `--help` loads this file
 APPS: Final = ("flower", "numpy_client", "sklearn", "torch")
 NAME: Final = "PKG.MODULE:NAME"
 # The options of models and clusters that also apply to apps.
-SHARED: Final = {"seed", "scheme", "keep_ratio", "trust", "start"}
+SHARED: Final = {"seed", "scheme", "keep_ratio", "trust", "start", "secure_aggregation"}
 # The arrays of all nodes are alike, so the operator asks the app for those of the first.
 ONLY_NODE: Final[dict[str, bool | int | float | str]] = {"partition-id": 0, "num-partitions": 1}
 
@@ -52,6 +52,15 @@ class AppSpec:
         """The option and the object of each app that is named."""
         return [(key, app) for key in APPS if (app := getattr(self, key)) is not None]
 
+    def protect(self, cluster: ClusterSpec) -> ClusterSpec:
+        """These options, with secure aggregation if the app has Flower's. Raises ConfigError."""
+        if not self.named:
+            return cluster
+        from gossipfl.adapters.project import find_masking
+
+        is_masked = bool(find_masking(self.named[0][1]))
+        return evolve(cluster, secure_aggregation=True) if is_masked else cluster
+
     def manifest(
         self, name: str, seed: int, cluster: ClusterSpec, given: Set[str]
     ) -> "ForeignManifest | None":
@@ -68,16 +77,16 @@ class AppSpec:
         (framework, app), *others = self.named
         for other, _ in others:
             refuse("app", "other app", flag_of(other))
-        if cluster.secure_aggregation:
-            refuse("secure_aggregation", "app")
         for option in sorted(given - SHARED):
             refuse("app", "model options", flag_of(option))
         if cluster.start not in (None, FROM_APP):
             refuse("app", "model start")
         from gossipfl.adapters.context import NodeContext, parse_settings
         from gossipfl.adapters.first_weights import WeightSearch, starting_with
+        from gossipfl.cluster.arrays import sum_statistics
         from gossipfl.cluster.foreign import ForeignManifest
 
+        is_summed = self.protect(cluster).secure_aggregation
         context = NodeContext(
             node_id=0,
             node_config=ONLY_NODE | parse_settings("--node-config", self.node_config),
@@ -90,24 +99,33 @@ class AppSpec:
             context=context,
             seed=seed,
             arrays=self.arrays,
+            may_train=not is_summed,
             say=_note,
         )
         named, specs = search.find(trained=cluster.start is not None)
-        manifest = ForeignManifest(
-            cluster=name,
-            framework=framework,
-            arrays=specs,
-            has_frozen=any(spec.is_frozen for spec in specs),
-            corrected=self.correction,
-            seed=seed,
-            **cluster.agreed(),
-        )
+        with explained():
+            manifest = ForeignManifest(
+                cluster=name,
+                framework=framework,
+                arrays=sum_statistics(specs) if is_summed else specs,
+                has_frozen=any(spec.is_frozen for spec in specs),
+                corrected=self.correction,
+                seed=seed,
+                secure_aggregation=is_summed,
+                **cluster.agreed(),
+            )
         return starting_with(manifest, named)
 
     def notes(self) -> list[str]:
-        """What the app's server would do, and nodes do not. Raises ConfigError."""
+        """`differences`, and what replaces the app's secure aggregation. Raises ConfigError."""
         if not self.named:
             return []
+        from gossipfl.adapters.project import describe_masking
+
+        return [*filter(None, (describe_masking(self.named[0][1]), *self.differences()))]
+
+    def differences(self) -> list[str]:
+        """What the app's server would do, and nodes do not. Raises ConfigError."""
         from gossipfl.adapters.context import parse_settings
         from gossipfl.adapters.project import server_differences
 

@@ -197,6 +197,7 @@ def command(
     own = OwnClasses.of(
         cluster.scheme, options.selection, None if options.with_seed else options.rule
     )
+    cluster = app.protect(cluster)
     _check_options(options, cluster, own)
     cluster = own.with_scheme(cluster)
     check({"swarm"} | (features_of(spec) & {"environment"}))

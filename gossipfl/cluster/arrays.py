@@ -34,6 +34,7 @@ class ArraySpec:
     fill, limit: initial entries are uniform in fill +- limit. With a limit of 0 they are constant.
         They serve agreements without a start, whose nodes draw the values from their random seed.
     is_frozen: training never changes it, so it always has the values of the cluster's start.
+    is_summed: a running statistic that is in the vector, so that groups add it under masks.
     Raises ConfigError for a value outside its range.
     """
 
@@ -43,6 +44,7 @@ class ArraySpec:
     fill: float = 0.0
     limit: float = 0.0
     is_frozen: bool = False
+    is_summed: bool = False
 
     def __attrs_post_init__(self) -> None:
         if not isinstance(self.name, str) or not 1 <= len(self.name) <= NAME_MAX:
@@ -79,7 +81,13 @@ class ArraySpec:
     @property
     def shared(self) -> bool:
         """Whether the array is averaged. Counters, statistics and frozen arrays are not."""
-        return self.dtype in SHARED and not (self.is_statistic or self.is_frozen)
+        is_own_statistic = self.is_statistic and not self.is_summed
+        return self.dtype in SHARED and not (is_own_statistic or self.is_frozen)
+
+    @property
+    def is_squared(self) -> bool:
+        """Whether the vector has its square root, so that no merge makes a variance negative."""
+        return self.is_summed and self.name.endswith(RUNNING[1])
 
 
 def describe(named: Mapping[str, object]) -> tuple[ArraySpec, ...]:
@@ -90,6 +98,11 @@ def describe(named: Mapping[str, object]) -> tuple[ArraySpec, ...]:
 def freeze(specs: Iterable[ArraySpec], names: Collection[str]) -> tuple[ArraySpec, ...]:
     """The descriptions with these arrays outside the vector."""
     return tuple(evolve(spec, is_frozen=spec.shared and spec.name in names) for spec in specs)
+
+
+def sum_statistics(specs: Iterable[ArraySpec]) -> tuple[ArraySpec, ...]:
+    """The descriptions for a cluster with secure aggregation."""
+    return tuple(evolve(spec, is_summed=spec.is_statistic) for spec in specs)
 
 
 def start_of(named: Mapping[str, object], specs: Sequence[ArraySpec] = ()) -> Start:
@@ -199,6 +212,8 @@ class ArrayLayout:
                 arrays.append(self._first(spec))
             else:
                 values = next(shared) if spec.shared else np.array(next(beside))
+                if spec.is_squared:
+                    values = np.square(values)
                 arrays.append(np.asarray(values, spec.dtype).reshape(spec.shape))
         return arrays
 
@@ -214,10 +229,14 @@ class ArrayLayout:
             _check(spec, array)
             if spec.is_frozen and self._start is not None:
                 _check_unchanged(spec, array, self._first(spec))
-        with np.errstate(over="ignore"):  # the caller sees that it is not finite
-            vector = _flat([array.ravel() for spec, array in pairs if spec.shared])
+        with np.errstate(over="ignore", invalid="ignore"):  # the caller sees what is not finite
+            vector = _flat([_entries(spec, array) for spec, array in pairs if spec.shared])
         own = ((spec, array) for spec, array in pairs if not (spec.shared or spec.is_frozen))
         return vector, [array.astype(spec.dtype) for spec, array in own]
+
+
+def _entries(spec: ArraySpec, array: Array) -> Array:
+    return np.sqrt(array.ravel(), dtype=np.float32) if spec.is_squared else array.ravel()
 
 
 def _flat(parts: list[Vector]) -> Vector:

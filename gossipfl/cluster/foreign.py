@@ -9,8 +9,9 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.agreement import Agreement, one_of
 from gossipfl.cluster.arrays import ArrayLayout, ArraySpec
+from gossipfl.cluster.protection import Protection
 from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read
-from gossipfl.errors import ConfigError
+from gossipfl.errors import ConfigError, ConflictError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, PARAMETERS_MAX
 from gossipfl.learning.training_fields import check_flag
 
@@ -27,6 +28,7 @@ class ForeignManifest(Agreement):
     corrected: whether control variates correct the drift between unequal nodes; see ForeignLearner.
     has_frozen: whether an array is frozen. A node that does not know this field asks for an update.
     pieces: the hashes of a start that is too large for join files, see `pieces.py`.
+    secure_aggregation: whether updates and running statistics leave a device only in sums.
     Raises ConfigError for a model that is empty or too large.
     """
 
@@ -35,6 +37,7 @@ class ForeignManifest(Agreement):
     corrected: bool = field(default=True, validator=check_flag)
     has_frozen: bool = field(default=False, validator=check_flag)
     pieces: tuple[bytes, ...] = field(default=(), repr=False)
+    secure_aggregation: bool = field(default=False, validator=check_flag)
 
     def __attrs_post_init__(self) -> None:
         if not 1 <= len(self.arrays) <= ARRAYS_MAX:
@@ -42,6 +45,8 @@ class ForeignManifest(Agreement):
         if len({spec.name for spec in self.arrays}) < len(self.arrays):
             raise ConfigError("every array of a model has a name of its own")
         self._check_size()
+        if self.secure_aggregation and (self.codec or self.trust == "open"):
+            raise ConflictError("secure_aggregation", "codec" if self.codec else "trust=open")
         if self.pieces:
             from gossipfl.cluster.pieces import spans_of  # only large apps load it
 
@@ -66,6 +71,11 @@ class ForeignManifest(Agreement):
                 f"the arrays have {self.layout.bytes:,} bytes, at most {WEIGHTS_BYTES_MAX:,} fit: "
                 "let the app load its frozen layers itself, and return only the others"
             )
+
+    @property
+    def protection(self) -> Protection:
+        is_summed = self.secure_aggregation
+        return Protection(secure_aggregation=is_summed, is_continual=is_summed)
 
     @property
     def is_large(self) -> bool:

@@ -5,6 +5,8 @@ from typing import Any, Final
 
 import attrs
 
+from gossipfl.cluster.agreement import Agreement
+from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.summaries.summed import summed_summaries
 from gossipfl.errors import ConfigError
@@ -105,7 +107,19 @@ def neighbours_of(number: int, count: int) -> list[int]:
     return sorted({(number + s * each) % count for each in distances for s in (1, -1)} - {number})
 
 
-def terms_of(manifest: Manifest) -> Terms:
+def terms_of(manifest: Agreement) -> Terms:
+    if isinstance(manifest, ForeignManifest):
+        return Terms(
+            manifest.id,
+            tuple(spec.shape for spec in manifest.arrays if spec.shared),
+            manifest.initial(),
+            manifest.sparse_codec(),
+            inputs=0,
+            corrects=True,
+            allows_idle=True,
+            has_epochs=True,
+        )
+    assert isinstance(manifest, Manifest)
     model = manifest.model()
     private = set(manifest.split().private.tolist())
     shapes = (tensor.shape for bound in model.bound for tensor in bound.tensors)
@@ -122,8 +136,11 @@ def terms_of(manifest: Manifest) -> Terms:
     )
 
 
-def step_size_of(manifest: Manifest, rounds: int) -> float:
+def step_size_of(manifest: Agreement, rounds: int) -> float:
     """`Learner.step_size` after these rounds, by the settings alone."""
+    if isinstance(manifest, ForeignManifest):
+        return float(manifest.corrected)
+    assert isinstance(manifest, Manifest)
     steps = manifest.training.local_steps
     is_noised = "noised" in manifest.protection.rules("updates")
     return 0.0 if is_noised else manifest.training.pace(rounds * steps, steps)[1]

@@ -444,8 +444,8 @@ WRITER.optional[Manifest] = {
     "codec",
 }
 WRITER.optional[Privacy] = {"per"}
-WRITER.optional[ArraySpec] = {"is_frozen"}
-WRITER.optional[ForeignManifest] = {"has_frozen", "pieces", "start", "codec"}
+WRITER.optional[ArraySpec] = {"is_frozen", "is_summed"}
+WRITER.optional[ForeignManifest] = {"has_frozen", "pieces", "start", "codec", "secure_aggregation"}
 WRITER.optional[Draft] = {"start", "protected", "codec"}
 
 

@@ -85,6 +85,11 @@ class RunningJob:
         groups = (first or self).releases.groups
         if not context.job.has_model:
             self.rounds = NoRounds(context, self.model.checkpoints, self.answering)
+        elif groups is not None and isinstance(self.training.learner, CountsRounds):
+            from gossipfl.gossip.groups.epochs import EpochGroupRounds  # only apps load it
+
+            self.rounds = of_app = EpochGroupRounds(*services, quality, self.sharing, groups)
+            group = of_app.group
         elif context.job.coordinator is None and groups is not None:
             from gossipfl.gossip.groups.rounds import GroupRounds, GroupSummaries  # few need them
 

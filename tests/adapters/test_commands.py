@@ -42,9 +42,9 @@ def test_nodes_can_start_with_the_weights_of_the_app(ok, cluster, tmp_path):
     [
         ([*NUMPY, "--like", "x.csv"], "--like: it has a model and data of its own"),
         ([*NUMPY, "--hidden", "3"], "--hidden: "),
-        # The updates and metrics of apps are never noised or summed.
+        # The updates and metrics of apps are never noised.
         ([*NUMPY, "--privacy", "3"], "--privacy: "),
-        ([*NUMPY, "--secure-aggregation"], "--secure-aggregation"),
+        ([*NUMPY, "--secure-aggregation", "--trust", "open"], "a poisoned update cannot be found"),
         ([*NUMPY, "--train", "head"], "--train: "),
         ([*NUMPY, "--start", "some.model"], "write --start app"),
         ([*NUMPY, "--optimizer", "adam"], "--optimizer: "),

@@ -148,7 +148,7 @@ def test_a_device_without_room_is_refused_with_the_numbers(tmp_path, monkeypatch
     [
         ({"numpy_client": "large_app:Trees"}, "trees such as XGBoost's have no mean"),
         ({"run_config": ["size=3", "goal=text"]}, "training failed"),
-        ({"secure_aggregation": True}, "groups compress"),
+        ({"require": ["secure-aggregation"]}, "add --secure-aggregation"),
     ],
 )
 def test_a_first_node_that_cannot_work_leaves_no_cluster(tmp_path, monkeypatch, settings, reason):

@@ -184,6 +184,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "app.large": Sentence("This model needs {needs}."),
     "weights.fetched": Sentence("Got the first weights from the neighbours."),
     "app.opened": Sentence("Opened the app {app} with {rows} rows.", about=("app",)),
+    "app.summed": Sentence("{note}.", about=("note",)),
     "data.arrived": Sentence("Read {rows} new rows.", sums=("rows",)),
     "data.warning": Sentence(
         "About the data: {warning}.",

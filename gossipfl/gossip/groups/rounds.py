@@ -70,7 +70,6 @@ class GroupRounds(Rounds):
         track: ReleasedGroups,
         summaries: GroupSummaries | None,
     ) -> None:
-        assert context.job.manifest is not None
         super().__init__(context, peers, model, releases, judge)
         self._boards = self._learner if isinstance(self._learner, Gathering) else None
         self.group = GroupService(context, peers, track, model.mixer.replica, self._substitute)
@@ -120,8 +119,7 @@ class GroupRounds(Rounds):
             has_sum = await self._collect()
         self._round.end(trio.current_time(), has_sum=has_sum)
         if has_sum:
-            group.note_sum()
-            self._note_start()
+            await self._note_sum()
         group.review()
         self._weigh(has_sum=has_sum)
         if has_sum or self._follows_model():
@@ -138,6 +136,10 @@ class GroupRounds(Rounds):
         rests = self._progress.pause is not None and self._fallback.mode is Mode.GOSSIP
         self._rest.note_round(rests=rests)
         self._note_pace(has_sum=has_sum)
+
+    async def _note_sum(self) -> None:
+        self.group.note_sum()
+        self._note_start()
 
     def _note_pace(self, *, has_sum: bool) -> None:
         pace = self._public_pace
@@ -383,6 +385,7 @@ class GroupRounds(Rounds):
     def _substitute(self, blank: Mask) -> Float64Array:
         """The scale that the cluster has already, or else that of the operator's example."""
         moments = self._sharing.moments
+        assert self._manifest is not None  # an app has no input statistics
         example = self._manifest.schema.input_scale
         if moments.entries():
             scale = moments.scale()
@@ -398,6 +401,7 @@ class GroupRounds(Rounds):
         return np.zeros((2, len(blank)))
 
     def _warn(self, problem: str, places: list[int], advice: str) -> None:
+        assert self._manifest is not None
         names = first_names([self._manifest.schema.names[place] for place in places], 3)
         warning = f"{problem}: {names}; {advice}, or a cluster with --standardise example"
         self._observer.emit("data.warning", warning=warning)
@@ -434,6 +438,8 @@ class GroupRounds(Rounds):
             self._note_failure(error)
             return None
         await self._note_fit(fit)
+        if not self._may_share():  # only its training shows how many rows an app has
+            return None
         return seat.share_update(update, statistics, self._seen)
 
 

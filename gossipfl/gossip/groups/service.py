@@ -17,10 +17,10 @@ from gossipfl.gossip.links.peers import Peers
 from gossipfl.protocol.gossip.health import YOUNG_ROUNDS
 from gossipfl.protocol.gossip.replica import Replica
 from gossipfl.protocol.groups.census import Census, Substitute, restore_census
+from gossipfl.protocol.groups.epochs import EpochSeat
 from gossipfl.protocol.groups.pace import DOUBLINGS_MAX
 from gossipfl.protocol.groups.round import GroupRound
 from gossipfl.protocol.groups.seat import Seat
-from gossipfl.protocol.groups.session import decode_model, encode_model
 from gossipfl.protocol.wire.groups import (
     ROUNDS_MAX,
     Answer,
@@ -83,9 +83,8 @@ class GroupService:
         replica: Replica,
         substitute: Substitute,
     ) -> None:
-        manifest = context.job.manifest
+        manifest = context.agreement
         config = context.config
-        assert manifest is not None
         self._context = context
         self._mesh = peers.mesh
         self._track = track
@@ -222,7 +221,8 @@ class GroupService:
         has_changed = self._stored and Census(*self._stored).group != roles.id
         if (has_changed and not self._has_consent(groups)) or not self._track.own_keys():
             raise Untrusted(REGROUPED)
-        return Seat(
+        kind = EpochSeat if self.terms.has_epochs else Seat
+        return kind(
             self.terms,
             keys_of(roles.group),
             context.own_key,
@@ -259,7 +259,7 @@ class GroupService:
             self.calls[seat] = message
         elif self.round.host is not None:
             if isinstance(message, GroupJoin) and message.rounds > replica.rounds + YOUNG_ROUNDS:
-                self.handed = message.rounds, decode_model(message.model, self.terms.initial)
+                self.handed = message.rounds, self.terms.decode_model(message.model)
             self._asked_s.pop(seat, None)
             # A model takes the place of the mark. The seat is called again, and sends that then.
             if not (self.terms.mark and isinstance(message, GroupJoin) and message.rounds):
@@ -291,7 +291,7 @@ class GroupService:
             return
         is_far_ahead = self._rounds > host.group.rounds + YOUNG_ROUNDS
         if isinstance(answer, GroupJoin) and is_far_ahead:
-            model = encode_model(self._replica.parameters, self.terms.initial)
+            model = self.terms.encode_model(self._replica.parameters)
             answer = attrs.evolve(answer, rounds=self._rounds, model=model)
         self.post(host, answer)
 

@@ -383,10 +383,13 @@ class Rounds:
             return False
         return True
 
+    def _rounds_of_app(self) -> int:
+        return self._mixer.replica.rounds
+
     async def _measure(self) -> None:
         """Judge the model, and rest if it no longer improves. Raises TrainingFailed."""
         if self._app is not None:
-            self._app.note_rounds(self._mixer.replica.rounds)
+            self._app.note_rounds(self._rounds_of_app())
         is_starting = self._pace is not None and self._pace.is_starting
         await self._judge.measure(may_train=self._pauses.pause is None, is_starting=is_starting)
         if self._training.must_beat_constant and not self._progress.has_local_rows:

@@ -78,7 +78,7 @@ def open_model(context: Context, peers: Peers, training: LocalTraining) -> NodeM
 
 def _kind_of_replica(context: Context, learner: Learner) -> Callable[..., Replica]:
     agreement = context.agreement
-    if not isinstance(learner, CountsRounds) or agreement.has_groups:
+    if not isinstance(learner, CountsRounds):
         return Replica
     from gossipfl.protocol.gossip.epochs import EpochReplica  # only apps load it
 

@@ -27,7 +27,9 @@ def prepare_large(
     certificate = credentials.certificate
     if file.missing and not certificate.is_seed:
         from gossipfl.adapters.first_weights import WeightSearch
+        from gossipfl.adapters.frameworks import check_masking
 
+        check_masking(manifest, named_app(config, manifest))
         search = WeightSearch(
             framework=manifest.framework,
             source=named_app(config, manifest),

@@ -14,6 +14,7 @@ def open_services(context: JobContext, mesh: Mesh) -> list[AppService]:
     if context.weights is not None:
         services.append(WeightTransfer(context, mesh, context.weights))
     learner = context.job.learner
-    if isinstance(learner, ForeignLearner) and learner.statistics().size:
+    may_share = context.agreement.protection.is_plain("statistics")
+    if may_share and isinstance(learner, ForeignLearner) and learner.statistics().size:
         services.append(StatisticsSharing(context, mesh, learner))
     return services

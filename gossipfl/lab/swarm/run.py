@@ -95,6 +95,7 @@ async def run_swarm[T](
     Raises NodeDied, or TrainingFailed if no node can train.
     """
     swarm.prepare(script)
+    is_app = isinstance(swarm.manifest, ForeignManifest)
     model_bytes = 4 * swarm.manifest.parameters
     recorder = Recorder(title, model_bytes, judge)
     absences = Absences(swarm.members, churn)
@@ -145,13 +146,14 @@ async def run_swarm[T](
                 still_s = trio.current_time() - moved_s
                 if still_s >= FAILING_S and len(failing) == len(views):
                     raise TrainingFailed(f"all nodes fail; {failing[0]}")
-                is_stuck = still_s >= STUCK_S and any(map(_waits, views))
+                waits = any(_waits(view, has_epochs=is_app) for view in views)
+                is_stuck = still_s >= STUCK_S and waits
                 has_converged = absences.are_all_gone or convergence.reached(online)
                 if (has_converged and is_done) or is_stuck:
                     absences.end()
                     last = await at_end()
                     break
-            if isinstance(swarm.manifest, ForeignManifest):  # only its nodes can evaluate an app
+            if is_app:  # only its nodes can evaluate an app
                 for failure in await swarm.finish():
                     warn(failure)
                 views = await swarm.views() or views
@@ -170,7 +172,7 @@ async def run_swarm[T](
     if server is not None:
         warnings = tuple(filter(None, (*result.warnings, server.failure)))
         result = evolve(result, server=server.history, warnings=warnings)
-    if isinstance(swarm.manifest, ForeignManifest):
+    if is_app:
         result = evolve(result, history=read_rounds(swarm.members, result.curve))
     return result, views, last
 
@@ -189,9 +191,12 @@ def _troubles(views: Sequence[View]) -> tuple[list[str], list[str]]:
     return lasting, failing
 
 
-def _waits(view: View) -> bool:
-    """Such a node has no rounds until some group has trained."""
-    return view.status.job.group is not None and view.status.job.group.state == "waiting"
+def _waits(view: View, *, has_epochs: bool) -> bool:
+    """Such a node has no rounds until some group has trained. A long epoch is no reason to stop."""
+    group = view.status.job.group
+    if group is None or group.state != "waiting":
+        return False
+    return not has_epochs or bool({*group.waits_for.values()} - {"silent"})
 
 
 async def run_script(

@@ -39,6 +39,6 @@ def propose_app(
     if manifest.is_large:
         check_room(config, manifest)
     open_job(config, manifest, home.device_key().public, Observer())
-    for note in app.notes():
+    for note in app.differences():
         say(note)
     return manifest

@@ -4,6 +4,9 @@ It first gathers a nonce of each seat, then adds statistics if there are new one
 returns to gathering when a seat has lost the session.
 """
 
+from functools import reduce
+from typing import Final
+
 import numpy as np
 from attrs import evolve
 
@@ -21,9 +24,10 @@ from gossipfl.protocol.groups.census import (
     moments_in,
     read_totals,
 )
-from gossipfl.protocol.groups.masks import LEVELS, pack_numbers
+from gossipfl.protocol.groups.epochs import EpochSession
+from gossipfl.protocol.groups.masks import pack_numbers
 from gossipfl.protocol.groups.promise import count_idle, may_sum, pledge_in
-from gossipfl.protocol.groups.session import RENEWS, Session, Terms, digest_of, encode_model
+from gossipfl.protocol.groups.session import RENEWS, Session, Terms, digest_of
 from gossipfl.protocol.wire.groups import (
     NONCE_BYTES,
     TAG_BYTES,
@@ -34,6 +38,10 @@ from gossipfl.protocol.wire.groups import (
     GroupShare,
     GroupSum,
 )
+
+# The next epoch would repeat what the seats lack of the host's model. So they get a denser delta
+# if that exceeds this share of the last sum.
+NEWS_SHARE: Final = 0.1
 
 
 class Host:
@@ -53,6 +61,7 @@ class Host:
         self._terms = terms
         self._group = group
         self._size = size
+        self._kind = EpochSession if terms.has_epochs else Session
         self.totals: Totals | None = None
         self.sums = 0
         self.grown = 0
@@ -95,7 +104,7 @@ class Host:
                 self._gather()
             else:
                 self._nonces = begin.nonces
-                self._session = None if begin.edition else Session(self._terms, begin)
+                self._session = None if begin.edition else self._kind(self._terms, begin)
                 self._open(begin, digest_of(begin))
         return self._call
 
@@ -131,7 +140,7 @@ class Host:
             return None
         self._in_session = self.rehearsed
         totals = evolve(self.totals, rehearsed=self.rehearsed if self._terms.mark else ())
-        return GroupBegin(nonces, 0, totals.encode(), encode_model(model, self._terms.initial))
+        return GroupBegin(nonces, 0, totals.encode(), self._terms.encode_model(model))
 
     def _former(self, _: Mask) -> Float64Array:
         moments = moments_in(self.totals, self._terms.inputs) if self.totals else None
@@ -139,9 +148,12 @@ class Host:
         return np.array([moments.mean, moments.variance], np.float64)
 
     def _continue(self, session: Session, total: bytes, model: Vector) -> GroupSum:
-        known = session.model + session.expand(session.read(total)) if total else session.model
+        update = session.expand(session.read(total)) if total else np.zeros_like(model)
+        known = session.model + update
         news, distance = self._terms.codec.encode_difference(model, known)
-        if self._guard.note(distance):  # after a release, or an exchange on a new link
+        has_jumped = self._guard.note(distance)  # after a release, or an exchange on a new link
+        is_behind = self._terms.has_epochs and distance > NEWS_SHARE * np.linalg.norm(update)
+        if has_jumped or is_behind:
             news, _ = self._terms.codec.encode_difference(model, known, RESYNC_RATIO)
         self._guard.end_round()
         call = GroupSum(self._tag, total, news)
@@ -194,14 +206,13 @@ class Host:
         session = self._session
         if session is None or self.missing or self._total is not None:
             return False
-        added = np.sum([session.read(each.body) for each in self._shares.values()], axis=0)
+        added = reduce(np.add, (session.read(each.body) for each in self._shares.values()))
         total = pack_numbers(added, session.bits)
         numbers = session.read(total)
         # Masks do not cancel while statistics still spread, or if a seat is faulty.
         are_alike = len({each.terms for each in self._shares.values()}) == 1
-        is_possible = (
-            0 <= numbers[RENEWS] <= self._size and abs(numbers).max() <= LEVELS * self._size
-        )
+        largest = max(int(numbers.max()), -int(numbers.min()))
+        is_possible = 0 <= numbers[RENEWS] <= self._size and largest <= session.levels * self._size
         self._total = total if are_alike and is_possible else b""
         if not self._total:
             return False

@@ -1,11 +1,12 @@
 """Pairwise masks that cancel in the sum of a group, and the packing of small numbers."""
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from nacl.hashlib import blake2b
 from nacl.utils import randombytes_deterministic
+from numpy.typing import NDArray
 
 from gossipfl.common.arrays import IndexArray
 from gossipfl.errors import RemoteProtocolError
@@ -13,6 +14,8 @@ from gossipfl.protocol.wire.groups import GROUP_ID_BYTES
 
 # A seat's numbers are from -LEVELS to LEVELS.
 LEVELS: Final = 3
+
+Numbers = NDArray[np.signedinteger[Any]]
 
 # (public key of another seat, purpose) -> the secret that only the two know; see `pair_secret`.
 Agree = Callable[[bytes, bytes], bytes]
@@ -46,10 +49,12 @@ class Masks:
         for sign, secret in self._pairs:
             yield sign, randombytes_deterministic(length, hashed(use, secret))
 
-    def cover(self, use: bytes, numbers: IndexArray) -> IndexArray:
+    def cover(self, use: bytes, numbers: Numbers) -> Numbers:
         """The numbers with their masks, valid modulo 256."""
-        streams = self.streams(use, len(numbers))
-        return numbers + sum(s * np.frombuffer(x, np.uint8).astype(np.int64) for s, x in streams)
+        masked = numbers.copy()
+        for sign, stream in self.streams(use, len(numbers)):
+            masked += sign * np.frombuffer(stream, np.int8)
+        return masked
 
 
 def bits_for(size: int) -> int:
@@ -57,8 +62,10 @@ def bits_for(size: int) -> int:
     return (2 * LEVELS * size).bit_length()
 
 
-def pack_numbers(numbers: IndexArray, bits: int) -> bytes:
+def pack_numbers(numbers: Numbers, bits: int) -> bytes:
     """Modulo 2 ** bits, for at most 8 bits."""
+    if bits == 8:
+        return numbers.astype(np.uint8).tobytes()
     rows = np.unpackbits(numbers.astype(np.uint8)[:, None], 1, bits, "little")
     return np.packbits(rows).tobytes()
 

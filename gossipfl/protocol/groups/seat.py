@@ -22,7 +22,7 @@ from gossipfl.learning.trainer.rate_control import RateControl
 from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
 from gossipfl.protocol.groups.cell_sums import SumsLayout, mask_sums, pack_sums
 from gossipfl.protocol.groups.census import Census, Summary, Totals, moments_in, read_totals
-from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, pack_numbers
+from gossipfl.protocol.groups.masks import LEVELS, Agree, Masks, Numbers, pack_numbers
 from gossipfl.protocol.groups.promise import (
     RANDOM_BYTES,
     Pledge,
@@ -86,6 +86,8 @@ class Seat:
     pledges: those of all seats when the session began.
     has_consent: whether the operator accepts that a change of the sums shows this seat.
     """
+
+    kind_of_session: type[Session] = Session
 
     def __init__(
         self,
@@ -217,7 +219,7 @@ class Seat:
             if totals is None:
                 raise RemoteProtocolError("a session begins without the totals of the group")
             moments_in(totals, self.terms.inputs)
-            self.session = Session(self.terms, call)
+            self.session = self.kind_of_session(self.terms, call)
             self.due = "update"
             self.census = self.census.knowing(totals, rows)
             self.totals = totals
@@ -232,11 +234,14 @@ class Seat:
         gain = self.session.gain
         self.session.follow(call)
         if call.total:
-            self._unsent = self._rest
-            self._usual = self._usual + gain * self._sent
+            self._note_sum(gain)
             self.sums += 1
         self.due = "update"
         return True
+
+    def _note_sum(self, gain: np.float32) -> None:
+        self._unsent = self._rest
+        self._usual = self._usual + gain * self._sent
 
     def share_statistics(self, rows: Summary, sums: Float64Array | None = None) -> GroupShare:
         """It begins with the nonce for the session that follows.  sums: see `pack_sums`."""
@@ -311,6 +316,17 @@ class Seat:
         self._take("update")
         session = self.session
         assert session is not None
+        renews = self.census.offer(seen) > 0
+        plain = np.append(self._rounded(update), renews)
+        masked = self._masks.cover(session.digest + statistics, plain)
+        body = pack_numbers(masked, session.bits)
+        self._share = GroupShare(session.digest[:TAG_BYTES], statistics[:TAG_BYTES], body)
+        return self._share
+
+    def _rounded(self, update: Vector) -> Numbers:
+        """The numbers of a share, up to its vote."""
+        session = self.session
+        assert session is not None
         weight = self._weight()
         with np.errstate(over="ignore", invalid="ignore"):
             unsent = self._unsent + weight * (update - self._usual)
@@ -318,15 +334,11 @@ class Seat:
                 unsent = self._unsent
         exact = session.directions.project(unsent).astype(float) / session.step
         vote = math.log2(max(1.0, float(exact @ exact) / len(exact) / USUAL**2)) - LEVELS
-        renews = self.census.offer(seen) > 0
-        plain = np.rint(np.append(exact, [vote, renews]).clip(-LEVELS, LEVELS)).astype(np.int64)
-        sent = session.expand(plain)
+        plain: Numbers = np.rint(np.append(exact, vote).clip(-LEVELS, LEVELS)).astype(np.int64)
+        sent = session.directions.expand(plain[:-1] * session.step)
         self._sent = sent / weight
         self._rest = unsent - sent
-        masked = self._masks.cover(session.digest + statistics, plain)
-        body = pack_numbers(masked, session.bits)
-        self._share = GroupShare(session.digest[:TAG_BYTES], statistics[:TAG_BYTES], body)
-        return self._share
+        return plain
 
     def share_masks(self, statistics: bytes) -> GroupShare:
         """The share of an idle seat."""

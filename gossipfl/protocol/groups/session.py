@@ -3,18 +3,18 @@
 import math
 import struct
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from typing import Final
 
 import numpy as np
 from attrs import frozen
 from nacl.utils import randombytes_deterministic
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.groups.cell_sums import SumsLayout
-from gossipfl.protocol.groups.masks import LEVELS, bits_for, hashed, unpack_numbers
+from gossipfl.protocol.groups.masks import LEVELS, Numbers, bits_for, hashed, unpack_numbers
 from gossipfl.protocol.wire.groups import (
     CONTINUAL,
     Call,
@@ -40,6 +40,7 @@ EXTRA = 2
 # Of a parameter from its initial value. The limit keeps all sums and squares finite.
 CHANGE_MAX: Final = 1e9
 _SCALE: Final = struct.Struct("<f")
+OTHER_MODEL: Final = "a session begins with another model than the cluster's"
 
 # For `Directions`.
 RANK: Final = 2
@@ -68,7 +69,7 @@ class Directions:
             self.size += length
         self._turn([np.zeros((m[1], RANK)) if m else None for _, m in self._parts], digest)
 
-    def advance(self, total: IndexArray, digest: bytes) -> None:
+    def advance(self, total: Numbers, digest: bytes) -> None:
         """Choose the next directions from a sum i64[count]."""
         pieces = self._pieces(total.astype(np.float32))
         found = [None if m is None else x.reshape(-1, RANK).astype(float) for _, m, _, x in pieces]
@@ -130,6 +131,7 @@ class Terms:
     corrects: whether seats subtract their usual update. Private steps are too noisy for that.
     allows_idle: whether a group goes on without the rows of a seat that lacks labels.
     layout: of the sums behind the group's summaries, if it makes any.
+    has_epochs: whether rounds are the epochs of an app, see `epochs.py`.
     """
 
     manifest_id: bytes
@@ -140,11 +142,39 @@ class Terms:
     corrects: bool
     allows_idle: bool = False
     layout: SumsLayout | None = None
+    has_epochs: bool = False
 
     @property
     def mark(self) -> bytes:
         """CONTINUAL, or nothing if the group has no use for it."""
         return CONTINUAL if self.allows_idle or self.layout else b""
+
+    @property
+    def ends(self) -> list[int]:
+        """0, and the end of each tensor in the vector."""
+        return [*accumulate(map(math.prod, self.shapes), initial=0)]
+
+    def encode_model(self, model: Vector) -> bytes:
+        """With epochs, each tensor has its own scale."""
+        if not self.has_epochs or np.array_equal(model, self.initial):
+            return encode_model(model, self.initial)
+        return b"".join(
+            encode_model(model[start:end], self.initial[start:end])
+            or _SCALE.pack(1) + bytes(end - start)
+            for start, end in pairwise(self.ends)
+        )
+
+    def decode_model(self, packed: bytes) -> Vector:
+        """Raises RemoteProtocolError."""
+        if not (self.has_epochs and packed):
+            return decode_model(packed, self.initial)
+        if len(packed) != len(self.initial) + _SCALE.size * len(self.shapes):
+            raise RemoteProtocolError(OTHER_MODEL)
+        parts = []
+        for place, (start, end) in enumerate(pairwise(self.ends)):
+            own = packed[start + place * _SCALE.size : end + (place + 1) * _SCALE.size]
+            parts.append(decode_model(own, self.initial[start:end]))
+        return np.concatenate(parts)
 
 
 def digest_of(call: Call, before: bytes = b"") -> bytes:
@@ -159,29 +189,32 @@ class Session:
 
     model: f32[d], from which all seats train.
     common: f32[d], the weighted sum of their usual updates.
+    levels: the largest number in a share.  sums: the number of those in `model`.
     """
 
     def __init__(self, terms: Terms, begin: GroupBegin) -> None:
         self._terms = terms
         self._size = len(begin.nonces)
         self.bits = bits_for(self._size)
+        self.levels = LEVELS
+        self.sums = 0
         self.digest = digest_of(begin)
-        self.model = decode_model(begin.model, terms.initial)
-        self.common = np.zeros_like(self.model)
-        self.directions = Directions(terms.shapes, self.digest)
+        self.model = terms.decode_model(begin.model)
+        self.common = np.zeros(len(self.model), np.float32)
+        self.directions = Directions(() if terms.has_epochs else terms.shapes, self.digest)
         self.step = FIRST_STEP
 
     @property
     def gain(self) -> np.float32:
         """The weight of what is sent now in the usual updates."""
-        share = self.directions.count / self.directions.size
+        share = self.directions.count / len(self.model)
         return np.float32(min(share / 2, GAIN_MAX) if self._terms.corrects else 0)
 
-    def read(self, packed: bytes) -> IndexArray:
+    def read(self, packed: bytes) -> Numbers:
         """The numbers of a share or a sum. Raises RemoteProtocolError."""
         return unpack_numbers(packed, self.directions.count + EXTRA, self.bits)
 
-    def expand(self, numbers: IndexArray) -> Vector:
+    def expand(self, numbers: Numbers) -> Vector:
         """The update f32[d] that they stand for."""
         return self.directions.expand(numbers[:-EXTRA] * self.step)
 
@@ -193,12 +226,17 @@ class Session:
         if numbers is not None:
             update = self.expand(numbers)
             self.model += update
-            self.common += self.gain * update
-            votes = int(numbers[VOTE]) + LEVELS * self._size
-            step = self.step * 2 ** ((votes - USUAL_VOTES) / STEP_INERTIA)
-            self.step = min(max(step, STEP_MIN), STEP_MAX)
-            self.directions.advance(numbers[:-EXTRA], self.digest)
+            self.sums += 1
+            self._adapt(numbers, update)
         self.model[news.indices] += news.values
+
+    def _adapt(self, numbers: Numbers, update: Vector) -> None:
+        """Derive the format of the next shares from a sum, and the update that it stands for."""
+        self.common += self.gain * update
+        votes = int(numbers[VOTE]) + LEVELS * self._size
+        step = self.step * 2 ** ((votes - USUAL_VOTES) / STEP_INERTIA)
+        self.step = min(max(step, STEP_MIN), STEP_MAX)
+        self.directions.advance(numbers[:-EXTRA], self.digest)
 
 
 def encode_model(model: Vector, initial: Vector) -> bytes:
@@ -215,5 +253,5 @@ def decode_model(packed: bytes, initial: Vector) -> Vector:
         return initial.copy()
     scale = _SCALE.unpack_from(packed)[0] if len(packed) == _SCALE.size + len(initial) else math.nan
     if not 0 < scale < CHANGE_MAX:
-        raise RemoteProtocolError("a session begins with another model than the cluster's")
+        raise RemoteProtocolError(OTHER_MODEL)
     return initial + np.float32(scale) * np.frombuffer(packed, np.int8, offset=_SCALE.size)

@@ -14,7 +14,8 @@ NONCE_BYTES: Final = 16
 TAG_BYTES: Final = 2
 EDITION_MAX: Final = 2**32 - 1
 ROUNDS_MAX: Final = 2**31 - 1
-BODY_MAX: Final = 2**23
+# A byte for each parameter of the largest app. Links accept only what their model needs.
+BODY_MAX: Final = 2**24 + 2**16
 # In place of a `model`: the sender knows idle seats and summaries. In a call for statistics, all
 # seats do. In a group that can have either, release 0.12 refuses members that omit this mark.
 CONTINUAL: Final = b"\1"

@@ -129,6 +129,7 @@ class Client(NumPyClient):
             "begun_s": BEGUN_S[1],
             "time_s": time.time(),
             "bytes": int(counters.split()[0]),
+            "model_bytes": sum(array.nbytes for array in parameters),
         }
         with Path("scores.jsonl").open("a") as file:
             file.write(json.dumps(line) + "\n")

@@ -1,7 +1,9 @@
 """Compares `gossipfl swarm` with Flower's FedAvg: the same apps, rows and first weights.
 
 Bytes and times count until the mean node is within the tolerance of Flower's last score. Flower
-is measured until the same score. Needs root, for a network namespace in which to count bytes.
+is measured until the same score. The cases with secure aggregation have six nodes with skewed
+parts, and count all bytes until the last epoch. Needs root, for a network namespace in which to
+count bytes.
 """
 
 import math
@@ -20,11 +22,13 @@ from scripts.bench.subjects.apps.runs import PYTHON, Moment, Outcome, Run, make_
 
 APPS = ("cnn", "batch-norm", "logistic", "autoencoder", "frozen")
 # Points of accuracy that may be lost in each setting, and the factor for a loss.
-POINTS = {"equal": 2, "skewed": 4, "slow": 2}
+POINTS = {"equal": 2, "skewed": 4, "slow": 2, "secure": 4}
 LOSS_FACTOR = 1.1
 SLOWNESS = 10
 # The other nodes make far more epochs meanwhile.
 SLOW_EPOCHS = 5
+# They form two groups.
+SECURE_NODES = 6
 
 
 def main() -> None:
@@ -33,7 +37,8 @@ def main() -> None:
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2, 3], help="random seeds")
     parser.add_argument("--earlier", metavar="COMMIT", help="also time the swarm of this commit")
     arguments = parser.parse_args()
-    cases = [f"{app}-{setting}" for app in APPS for setting in ("equal", "skewed")] + ["cnn-slow"]
+    cases = [f"{app}-{setting}" for app in APPS for setting in ("equal", "skewed")]
+    cases += ["cnn-slow", "cnn-secure", "batch-norm-secure"]
     if not set(arguments.only or ()) <= set(cases):
         parser.error(f"--only takes {', '.join(cases)}")
     if not PYTHON.exists():
@@ -56,12 +61,15 @@ def _measure(figures: Figures, case: str, seeds: list[int], earlier: Path | None
     app, _, setting = case.rpartition("-")
     values = defaultdict(list)
     for seed in seeds:
-        results = _compare(app, setting, seed, earlier)
+        if setting == "secure":
+            results = _compare_secure(app, seed)
+        else:
+            results = _compare(app, setting, seed, earlier)
         progress(f"{case}, seed {seed}: " + ", ".join(f"{k} {v:.4g}" for k, v in results.items()))
         for name, value in results.items():
             values[name].append(value)
     means = {name: fmean(runs) for name, runs in values.items()}
-    for name in ("flower", "ours", "training-time"):
+    for name in ("flower", "ours"):
         figures.note(f"{case}-{name}", values[name], "")
     runs = len(seeds)
     if app == "autoencoder":
@@ -74,10 +82,26 @@ def _measure(figures: Figures, case: str, seeds: list[int], earlier: Path | None
         figures.note(f"{case}-bytes", values["bytes"], "x")
     else:
         figures.add(f"{case}-bytes", means["bytes"], "x", "<=", 0.25, runs=runs)
+    if setting == "secure":
+        return
+    figures.note(f"{case}-training-time", values["training-time"], "")
     figures.add(f"{case}-time", means["time"], "x", "<=", 1.2, runs=runs)
     if earlier is not None:
         ratio = means["time"] / means["earlier-time"]
         figures.add(f"{case}-beside-earlier", ratio, "x", "<=", 1, runs=runs)
+
+
+def _compare_secure(app: str, seed: int) -> dict[str, float]:
+    """Both scores, and our bytes as a multiple of whole models, and of Flower's bytes."""
+    run = Run(app=app, is_skewed=True, seed=seed, nodes=SECURE_NODES, is_secure=True)
+    flower = make_run(run, by_flower=True)
+    ours = make_run(run, by_flower=False)
+    return {
+        "flower": flower.score,
+        "ours": ours.score,
+        "bytes": ours.bytes / ours.models,
+        "of-flowers-bytes": ours.bytes / flower.bytes,
+    }
 
 
 def _compare(app: str, setting: str, seed: int, earlier: Path | None) -> dict[str, float]:

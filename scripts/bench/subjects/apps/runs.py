@@ -31,6 +31,7 @@ class Run:
     is_skewed: bool
     seed: int
     slowness: int = 1
+    is_secure: bool = False
     nodes: int = small(4, 2)
     epochs: int = small(20, 2)
 
@@ -50,9 +51,15 @@ class Moment:
 
 @frozen
 class Outcome:
-    """score: the mean of what each node has after its own last epoch that counts."""
+    """score: the mean of what each node has after its own last epoch that counts.
+
+    bytes: on the network, until all nodes have had that epoch.
+    models: the bytes of one whole model to and from each node in each epoch.
+    """
 
     score: float
+    bytes: int
+    models: int
     curve: list[Moment]
 
 
@@ -85,11 +92,19 @@ def make_run(run: Run, *, by_flower: bool, tree: Path = ROOT) -> Outcome:
                 training_s=line["time_s"] - begun_s,
             )
             curve.append(moment)
-    return Outcome(fmean(scores.get((node, run.epochs), latest[node]) for node in latest), curve)
+    # The lines are in reverse order, so the first of each node remains.
+    ends = {line["node"]: line["bytes"] for line in lines[::-1] if line["round"] == run.epochs}
+    return Outcome(
+        score=fmean(scores.get((node, run.epochs), latest[node]) for node in latest),
+        bytes=max(ends.values(), default=lines[-1]["bytes"]) - start_bytes,
+        models=2 * run.nodes * run.epochs * lines[0]["model_bytes"],
+        curve=curve,
+    )
 
 
 def _swarm_command(run: Run) -> list[str]:
-    return f"-m gossipfl swarm {run.nodes} --flower app:app --rounds {run.epochs}".split()
+    command = f"-m gossipfl swarm {run.nodes} --flower app:app --rounds {run.epochs}".split()
+    return [*command, "--secure-aggregation"] if run.is_secure else command
 
 
 def _flower_commands(run: Run) -> list[list[str]]:

@@ -1,0 +1,134 @@
+"""The rounds of an app with secure aggregation. Each sum is one epoch of all members."""
+
+from typing import Final, Protocol, runtime_checkable
+
+import trio
+from attrs import evolve
+
+from gossipfl.cluster.foreign import ForeignManifest
+from gossipfl.common.arrays import Vector
+from gossipfl.errors import TrainingFailed
+from gossipfl.gossip.groups.rounds import GroupRounds
+from gossipfl.gossip.groups.service import ReleasedGroups
+from gossipfl.gossip.links.job_messages import Rollouts
+from gossipfl.gossip.links.peers import Peers
+from gossipfl.gossip.links.sharing import Sharing
+from gossipfl.gossip.loop.epochs import EpochRounds
+from gossipfl.gossip.loop.judge import Judge
+from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.protocol.groups.census import Summary
+from gossipfl.protocol.groups.epochs import EpochSeat
+from gossipfl.protocol.groups.promise import Pledge, has_enough
+from gossipfl.protocol.wire.groups import SIZE_MIN
+from gossipfl.runtime.context import Context
+from gossipfl.runtime.state.saved import Kept
+
+# Name under which the store keeps the number of the group's epochs.
+EPOCHS: Final = "epochs"
+# An epoch takes far longer than an interval, so a group waits only after this time without a sum.
+PATIENCE_MIN_S: Final = 60.0
+# With --rounds, a node ends if no other device has linked to it within this time.
+LONELY_S: Final = 60.0
+
+
+@runtime_checkable
+class App(Protocol):
+    def try_out(self, parameters: Vector) -> None:
+        """Train, only to count the rows. Raises TrainingFailed."""
+
+
+class EpochGroupRounds(GroupRounds, EpochRounds):
+    """After each sum, the host exchanges as the node of an app does after its epoch."""
+
+    def __init__(
+        self,
+        context: Context,
+        peers: Peers,
+        model: NodeModel,
+        releases: Rollouts,
+        judge: Judge,
+        sharing: Sharing,
+        track: ReleasedGroups,
+    ) -> None:
+        super().__init__(context, peers, model, releases, judge, sharing, track, None)
+        assert isinstance(context.agreement, ForeignManifest)
+        self._is_flower = context.agreement.framework == "flower"
+        self._journal = context.journal
+        self._round.patience_s = max(self._round.patience_s, PATIENCE_MIN_S)
+        self._epochs: int = context.saved.kept.get(EPOCHS) or 0
+        self._measured_exchanges = 0
+
+    async def _settle(self, settle_s: float) -> None:
+        """Raises TrainingFailed if the node would wait for its --rounds for ever."""
+        if not self._config.rounds or self._round.seat is not None:
+            return
+        with trio.move_on_after(LONELY_S):
+            while not self._mesh:
+                await self._mesh.changed.wait()
+            return
+        mod = ", which also replaces Flower's secaggplus_mod," if self._is_flower else ""
+        raise TrainingFailed(
+            f"secure aggregation{mod} needs at least {SIZE_MIN} devices, and this one is alone, "
+            "so it cannot make its --rounds. Start it without --rounds, and add devices with "
+            "`gossipfl cluster invite`, or try the app with `gossipfl swarm 3`"
+        )
+
+    async def _run_round(self, nursery: trio.Nursery) -> None:
+        self._nursery = nursery
+        await super()._run_round(nursery)
+        if self._round.seat is not None and self._progress.may_train and self._lacks_labels:
+            await self._count_rows()
+
+    async def _count_rows(self) -> None:
+        """Only a training shows that the app has got rows."""
+        assert isinstance(self._learner, App)
+        try:
+            await self._run_blocking(self._learner.try_out, self._replica.parameters.copy())
+        except TrainingFailed as error:
+            self._note_failure(error)
+
+    async def _note_sum(self) -> None:
+        await super()._note_sum()
+        seat = self._round.seat
+        is_host = self._round.host is not None
+        if isinstance(seat, EpochSeat) and seat.epochs is not None:
+            self._epochs = seat.epochs + is_host  # a host's seat gets the sum with the next call
+            self._journal.put(Kept(EPOCHS, self._epochs))
+        hosts = self._candidates()
+        self._replica.note_neighbours([host.samples for host in hosts])
+        if hosts and not self._fallback.replaces_neighbours():
+            self._weigh(has_sum=True)
+            epoch_s = trio.current_time() - self._round.called_s
+            self._begun_s = self._round.called_s
+            await self._spread(epoch_s)
+            await self._await_epochs(epoch_s)
+
+    async def _exchange(self, nursery: trio.Nursery, *, is_quiet: bool) -> None:
+        self._has_spread = self._round.trains
+        await super()._exchange(nursery, is_quiet=is_quiet)
+
+    async def _end_round(self) -> None:
+        """A member counts only sums as rounds, because its rounds stand for epochs."""
+        if self._round.seat is None or self._round.trains:
+            await super()._end_round()
+        elif self._mixer.applied > self._measured_exchanges:
+            self._measured_exchanges = self._mixer.applied
+            await self._try_to_measure()
+
+    def _rounds_of_app(self) -> int:
+        return self._epochs
+
+    def _summary(self) -> Summary:
+        return evolve(super()._summary(), pledge=Pledge(self._epochs))
+
+    @property
+    def _held(self) -> int:
+        return self._learner.samples
+
+    @property
+    def _seen(self) -> int:
+        return self._learner.samples
+
+    @property
+    def _lacks_labels(self) -> bool:
+        return not has_enough(self._learner.samples)
