@@ -6,12 +6,14 @@ scales. So it cannot be exchanged, unlike the result of carrying.py, but no prot
 
 from collections.abc import Sequence
 from contextlib import suppress
+from typing import cast
 
 import numpy as np
 from attrs import evolve
 
 from gossipfl.answers.local.columns import as_read
-from gossipfl.answers.trained import TrainedModel, needed_start
+from gossipfl.answers.local.narrowing import narrow_experience
+from gossipfl.answers.trained import TrainedModel, UsableModel, needed_start
 from gossipfl.cluster import carrying
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
@@ -21,7 +23,8 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.constants import is_constant
-from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
+from gossipfl.data.transforms.pipeline import transform
+from gossipfl.data.transforms.statistics import EXAMPLE, Scale
 from gossipfl.errors import ConfigError
 
 
@@ -29,6 +32,7 @@ def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
     """The model for the rows of `new`. None if it cannot read them, or predicts something else.
 
     A new column has no influence, a dropped one counts as typical, and a new class never wins.
+    Running means that `new` lacks count as in a single row.
     """
     old = model.manifest
     if not _can_translate(old, new.schema):
@@ -45,6 +49,19 @@ def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
     layers[-1] = carrying.last_layer(old, manifest, last)
     scale = _translate_scale(model, manifest, places)
     return TrainedModel(manifest, np.concatenate(layers), scale, temperature=model.temperature)
+
+
+def without_history[Model: UsableModel](model: Model) -> Model:
+    """The model that takes only present readings, and answers as this one does for single rows."""
+    schema = model.manifest.schema
+    if not (schema.history_s and isinstance(model, TrainedModel)):
+        return model
+    plain = schema.with_history(0.0)
+    single = translate(model, evolve(model.manifest, schema=plain, start=None, trains=()))
+    assert single is not None  # a manifest checks that
+    is_kept = np.arange(schema.width) < plain.width
+    experience = model.experience and narrow_experience(model.experience, is_kept)
+    return cast("Model", evolve(single, known=model.known, experience=experience))
 
 
 def without_local_columns(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedModel:
@@ -90,10 +107,9 @@ def _can_translate(old: Manifest, schema: Schema) -> bool:
     if (old.schema.names, old.schema.offsets) == (schema.names, schema.offsets):
         return True
     has_offsets = old.schema.offsets or schema.offsets
-    if old.standardise == ROW or (old.standardise == "none" and has_offsets):
+    if old.standardise == "none" and has_offsets and old.schema.recipe != schema.recipe:
         return False
-    is_perceptron = carrying.hidden_widths(old) is not None and old.quantise == "none"
-    return is_perceptron and old.basis == "identity" and schema.has_readings_as_inputs
+    return old.weighs_inputs and schema.has_readings_as_inputs
 
 
 def _translate_manifest(old: Manifest, new: Manifest, places: IndexArray) -> Manifest:
@@ -151,6 +167,10 @@ def _first_layer(model: TrainedModel, new: Manifest, layer: Float32Array) -> Flo
     places = carrying.find_places(carrying.continued_names(old, new), carrying.input_names(new))
     rows = carrying.with_inputs(before, places)
     _weigh_new_texts(model, new.schema, before, rows)
+    if old.schema.history_s:
+        lost = np.setdiff1d(np.arange(old.schema.present_width, old.schema.width), places)
+        zeros = np.zeros((1, old.schema.width), np.float32)
+        rows[:, -1] += before[:, lost] @ transform(old.input_basis(), zeros, model.scale)[0, lost]
     if old.standardise == EXAMPLE:
         factor = ExampleScale.factor(old.schema.inputs) / ExampleScale.factor(new.schema.inputs)
         rows[:, :-1] *= factor

@@ -152,6 +152,9 @@ def create(
     if manifest is None and cluster.start is not None:
         start = read_model_file(Path(cluster.start))
         manifest = continued_manifest(name, start, spec, cluster, given)
+        if start.manifest.schema.history_s and spec.history is None:
+            remedy = "" if cluster.privacy else "; --history keeps its running means"
+            click.echo(f"The cluster begins with the model's answers to single rows{remedy}.")
     check_own_codec(cluster.scheme)
     options = _options_of(spec.given | cluster.given)
     is_continual = _is_continual(cluster)

@@ -115,7 +115,7 @@ def create_cluster(
 def _find_model(chosen: ModelChoice, cluster: str | None) -> "UsableModel":
     """The chosen model, or else the first model of a cluster that has no scales to learn."""
     if cluster is None:
-        return chosen.find(shared=chosen.model is None and not chosen.best)
+        return _as_started(chosen, chosen.find(shared=chosen.model is None and not chosen.best))
     from gossipfl.answers.trained import TrainedModel
     from gossipfl.cluster.manifest import Manifest
     from gossipfl.operator.directory import Operator
@@ -130,6 +130,17 @@ def _find_model(chosen: ModelChoice, cluster: str | None) -> "UsableModel":
             "run this command beside a node that has learnt something"
         )
     return TrainedModel(manifest, manifest.initial_model(), None)
+
+
+def _as_started(chosen: ModelChoice, model: "UsableModel") -> "UsableModel":
+    """A model file stands for the cluster that starts with it, and that has no history."""
+    from gossipfl.answers.combined import first_of
+    from gossipfl.answers.trained import TrainedModel
+    from gossipfl.answers.translating import without_history
+
+    if chosen.model and isinstance(model, TrainedModel) and model.manifest.schema.history_s:
+        return without_history(first_of(model))
+    return model
 
 
 def _find_facts(chosen: ModelChoice, cluster: str | None, any_size: bool) -> "DeviceFacts":
@@ -193,7 +204,7 @@ def samples(file: Path, output: Path, chosen: ModelChoice, given: FileFormat) ->
     from gossipfl.microcontrollers.samples import device_rows, write_row_file, write_rows
     from gossipfl.tasks.reading import read
 
-    trained = chosen.find()
+    trained = _as_started(chosen, chosen.find())
     facts = facts_of(trained)
     given = given.after(trained.known)
     rows: Dataset = read(file, schema=facts.manifest.schema, given=given)

@@ -18,6 +18,7 @@ from gossipfl.cli.support import delivering
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_node, ask_viewer, watch_state
 from gossipfl.cluster.groups import USUAL_SIZE, Groups
+from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.common.listing import count_of
 from gossipfl.common.paths import expand
@@ -135,6 +136,7 @@ def publish(
     ~/.gossipfl/node/release, or into the directory of its --state.
     """
     from gossipfl.exports.model_files import read_model_file
+    from gossipfl.operator.releases.differences import loses_history
     from gossipfl.operator.releases.publishing import (
         read_changes,
         release_model,
@@ -155,7 +157,13 @@ def publish(
         file = release_settings(operator, read_changes(settings), plan)
     else:
         assert model is not None
-        file = release_model(operator, read_model_file(model), plan)
+        trained = read_model_file(model)
+        file = release_model(operator, trained, plan)
+        assert isinstance(operator.manifest, Manifest)
+        if loses_history(trained.manifest.schema, operator.manifest.schema):
+            click.echo(
+                "The cluster lacks the model's running means: it answers as for single rows."
+            )
     subject = SETTINGS if settings else MODEL
     newest = operator.newest_release(subject)
     assert newest is not None

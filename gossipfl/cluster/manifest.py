@@ -135,6 +135,9 @@ class Manifest(Agreement):
         # is too long.
         class_weights(self.model(), self.training)
         self.split()
+        has_own_weights = self.weighs_inputs and self.groups in (0, self.schema.inputs)
+        if self.schema.history_s and (self.shape or not has_own_weights):
+            raise ConflictError("history", "mixed inputs")
         if self.training.is_implicit and not self.is_least_squares:
             raise ConflictError("optimizer=ridge", "other model")
         if self.exchange_basis != PLAIN and self.scheme == "plain":
@@ -166,6 +169,13 @@ class Manifest(Agreement):
     def is_least_squares(self) -> bool:
         """Whether ridge regression can fit the model."""
         return len(self.model().bound) == 1 and self.model().loss not in ("binary", "huber")
+
+    @property
+    def weighs_inputs(self) -> bool:
+        """Whether the first layer is Dense, and gets each feature apart from the others."""
+        first = self.model().layers[0]
+        is_dense = isinstance(first, Dense) and not first.each
+        return is_dense and self.basis == "identity" and self.standardise != ROW
 
     @property
     def standardises(self) -> bool:

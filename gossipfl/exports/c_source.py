@@ -4,9 +4,12 @@ import re
 from pathlib import Path
 from typing import Final
 
+import numpy as np
 from attrs import frozen
 
 from gossipfl.answers.trained import IntegerModel, UsableModel
+from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.history import HALF_LIVES
 from gossipfl.errors import ConfigError
 from gossipfl.exports.c_names import c_text, legend, subtractions
 from gossipfl.exports.formats.c_layers import WRITERS, write_int8
@@ -14,8 +17,8 @@ from gossipfl.exports.formats.c_program import Program, fill, template
 from gossipfl.exports.formats.c_signals import begin_extractor, end_extractor
 from gossipfl.exports.formats.c_steps import Flow
 from gossipfl.exports.formats.parts import (
+    WITH_HISTORY,
     filling_of,
-    input_steps,
     line_steps,
     output_steps,
     parts_of,
@@ -48,16 +51,17 @@ def c_header(model: UsableModel, name: str) -> Header:
         raise ConfigError(f"--name is a lower-case letter, then letters, digits or _, not {name!r}")
     spec = model.manifest.model()
     program = Program()
-    schema = model.manifest.schema
+    schema = model.manifest.schema.with_history(0.0)
     wrapper = wrapper_of(model)
+    summary = wrapper.summary if wrapper else ""
     if model.lines is not None:
-        beyond = Flow(program, (schema.inputs,), "features[i]").apply(reading_steps(model))
-        beyond.apply(line_steps(model)).store(f"{program.buffer('lines', spec.outputs)}[i] = x;")
+        beyond = _read_features(program, model).apply(line_steps(model))
+        beyond.store(f"{program.buffer('lines', spec.outputs)}[i] = x;")
     if schema.extractor:
         flow = begin_extractor(program, schema.extractor, filling_of(model), keeps=bool(wrapper))
         flow.apply(scaling_steps(model))
     else:
-        flow = Flow(program, (schema.inputs,), "features[i]").apply(input_steps(model))
+        flow = _read_features(program, model).apply(scaling_steps(model))
     if isinstance(model, IntegerModel):
         write_int8(program, model.network, flow)
         last = "outputs[i]"
@@ -74,6 +78,9 @@ def c_header(model: UsableModel, name: str) -> Header:
         end_extractor(program)
     if wrapper:
         program.wrap(wrapper)
+    if model.manifest.schema.history_s:
+        _add_history(program, model.manifest.schema)
+        summary = f"run_at() {WITH_HISTORY}"
     advice = "" if wrapper and wrapper.names else subtractions(schema)
     words = {
         "TITLE": spec.summary(),
@@ -87,7 +94,7 @@ def c_header(model: UsableModel, name: str) -> Header:
         "NAME": name,
         "UPPER": name.upper(),
         "LEGEND": legend(schema, wrapper.names if wrapper else None),
-        "WRAPPER": f" * {name}_{wrapper.summary}. See the end of this file.\n" if wrapper else "",
+        "WRAPPER": f" * {name}_{summary}. See the end of this file.\n" if summary else "",
         "CLASS_NAMES": classes and f"#define {name.upper()}_CLASS_NAMES {classes}\n",
     }
     names["READINGS"] = "raw readings"
@@ -100,6 +107,23 @@ def c_header(model: UsableModel, name: str) -> Header:
         names["LEGEND"] += f"\n *\n * IMPORTANT: {c_text(advice)}"
     text = fill(fill(template("model"), words), names)
     return Header(text, program.memory_bytes, program.constant_bytes)
+
+
+def _read_features(program: Program, model: UsableModel) -> Flow:
+    """The inputs from history follow the readings. They are 0 unless `run_at` has set them."""
+    schema = model.manifest.schema
+    count = schema.inputs - schema.history_width
+    flow = Flow(program, (count,), "features[i]").apply(reading_steps(model))
+    if not schema.history_s:
+        return flow
+    past = program.buffer("past", schema.history_width)
+    return Flow(program, (schema.inputs,), f"i < {count} ? {flow.entry} : {past}[i - {count}]")
+
+
+def _add_history(program: Program, schema: Schema) -> None:
+    program.table("sensors", np.array([*schema.history_places.values()], np.uint32))
+    program.table("half_lives_ms", (1000 * schema.history_s * HALF_LIVES).astype(np.float32))
+    program.after = fill(template("history"), {"SENSORS": str(len(schema.history_places))})
 
 
 def name_of(path: Path) -> str:

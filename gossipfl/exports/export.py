@@ -2,11 +2,13 @@
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final, Literal, cast
+from typing import Any, Final, Literal, cast
 
+import numpy as np
 from attrs import evolve
 
 from gossipfl.answers.trained import NO_POSITIONS, TRAINED_BYTES_MAX, TrainedModel, UsableModel
+from gossipfl.answers.translating import without_history
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.common.files import read_bytes, write_output
 from gossipfl.common.listing import NAMES_MAX, count_of, first_names
@@ -22,7 +24,15 @@ from gossipfl.exports.formats.c_run import run_c
 from gossipfl.exports.formats.numpy_file import numpy_file
 from gossipfl.exports.formats.numpy_program import MARK, numpy_program
 from gossipfl.exports.formats.onnx_file import onnx_file, run_onnx
-from gossipfl.exports.formats.parts import answers_from, difference, sample_readings, wrapper_of
+from gossipfl.exports.formats.parts import (
+    WITH_HISTORY,
+    answers_from,
+    difference,
+    offsets_of,
+    sample_log,
+    sample_readings,
+    wrapper_of,
+)
 from gossipfl.exports.formats.tflite_file import micro_calls, run_tflite, tflite_file
 from gossipfl.exports.sizes import offer_shared
 from gossipfl.tasks.conflicts import refuse
@@ -131,12 +141,14 @@ def _choose_form(path: Path, form: Form | None) -> Form:
 
 
 def _export(model: UsableModel, path: Path, form: Form, name: str | None) -> tuple[str, ...]:
-    schema = model.readable_schema
+    if form not in ("c", "python", "model"):
+        model = without_history(model)
+    schema = model.readable_schema.with_history(0.0)
+    prefix = name or name_of(path)
     wrapper = None if form == "model" else wrapper_of(model)
     if schema.pictures and schema.pictures.is_pretrained and form not in ("onnx", "model"):
         refuse("picture network", "other export")
     if form == "c":
-        prefix = name or name_of(path)
         header = c_header(model, prefix)
         content = header.text.encode()
         constants = f"{header.constant_bytes:,} bytes of constants"
@@ -162,6 +174,8 @@ def _export(model: UsableModel, path: Path, form: Form, name: str | None) -> tup
         if wrapper:
             beside = "" if form == "python" else _write_beside(model, path)
             lines.append(f"{beside}{wrapper.summary}")
+    if form != "model" and model.manifest.schema.history_s:
+        lines += _compared_with_history(model, form, content, prefix)
     write_output(path, content)
     if wrapper and wrapper.names:  # the program does not pass the features itself
         return tuple(lines)
@@ -234,6 +248,7 @@ def _write_beside(model: UsableModel, path: Path) -> str:
 
 
 def _compared(model: UsableModel, form: Form, content: bytes, prefix: str = "") -> str:
+    model = without_history(model)
     raw, rows = sample_readings(model)
     found: Float32Array | Float64Array | None
     if form == "c":
@@ -245,8 +260,28 @@ def _compared(model: UsableModel, form: Form, content: bytes, prefix: str = "") 
     return _difference(model, form, largest, f"{len(rows)} random rows")
 
 
+def _compared_with_history(
+    model: UsableModel, form: Form, content: bytes, prefix: str
+) -> tuple[str, str]:
+    seconds, present, rows = sample_log(model)
+    if form == "c":
+        function = f"{prefix}_run_at()"
+        outputs = run_c(content, prefix, present, seconds)
+        found = None if outputs is None else answers_from(model, outputs)
+    else:
+        function = "predict_at()"
+        program = dict[str, Any]()
+        exec(content, program)  # it has just been made, and has the user's texts only as literals
+        offsets = offsets_of(model, np.float64)
+        timed = zip(seconds, present if offsets is None else present + offsets, strict=True)
+        state = dict[str, Any]()
+        found = np.array([program["predict_at"](time_s, row, state) for time_s, row in timed])
+    largest = None if found is None else difference(model, rows, found)
+    return f"{function} {WITH_HISTORY}", _difference(model, form, largest, "a random log")
+
+
 def _difference(model: UsableModel, form: Form, largest: float | None, examples: str) -> str:
-    name, needed = RUNTIMES[form]
+    name, needed = RUNTIMES.get(form, ("the program", ""))
     if largest is None:
         return f"not compared with gossipfl's predictions: that needs {needed}"
     unit = " standard deviations" if model.manifest.model().target_scale else ""

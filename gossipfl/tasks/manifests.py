@@ -8,7 +8,7 @@ import attrs
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel, UsableModel
-from gossipfl.answers.translating import without_local_columns
+from gossipfl.answers.translating import without_history, without_local_columns
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.privacy.terms import parse_privacy
 from gossipfl.common.listing import first_names
@@ -167,6 +167,8 @@ def continued_manifest(
     given: names of the options that were given to describe the model or its data.
     Raises ConfigError for those that would need another model.
     """
+    if start.manifest.schema.history_s or not spec.history:
+        given = given - {"history"}
     for option in sorted(given - {*TRAINING, *PERSONAL, "seed"}):
         refuse("start", "model options", flag_of(option))
     check(_features(None, spec, cluster) | task_of(start.manifest.schema).features)
@@ -175,6 +177,9 @@ def continued_manifest(
     start = first_of(start)  # the others would cost a cluster many times the bytes
     if cluster.start is not None:  # all members get it
         start = without_local_columns(start)
+    # A cluster can get microcontrollers or a protection, so only its owner gives it history.
+    if spec.history is False or (spec.history is None and cluster != DEFAULT_CLUSTER):
+        start = without_history(start)
     old = start.manifest
     is_private = bool(cluster.privacy)
     training = TrainingSettings() if is_private else old.training  # noised steps have their own

@@ -29,6 +29,7 @@ def narrow(model: TrainedModel, base: Schema) -> TrainedModel:
     """The model for an export.  base: the schema that the model's one extends."""
     old = model.manifest
     assert model.scale is not None
+    base = base.with_history(old.schema.history_s)
     is_kept = np.isin(old.schema.names, base.names)
     manifest = _narrow_manifest(old, base, is_kept)
     layers = [[*tensors] for tensors in old.model().layer_tensors(model.parameters) if tensors]
@@ -47,7 +48,7 @@ def narrow(model: TrainedModel, base: Schema) -> TrainedModel:
         Scale(mean=model.scale.mean[is_kept], inverse_deviation=inverses),
         model.known,
         temperature=model.temperature,
-        experience=model.experience and _narrow_experience(model.experience, is_kept),
+        experience=model.experience and narrow_experience(model.experience, is_kept),
     )
 
 
@@ -74,13 +75,15 @@ def _draw_inputs(model: TrainedModel, base: Schema, is_kept: Mask) -> Float64Arr
 
 def _draw_rows(scale: Scale) -> Float32Array:
     imputer = scale.imputer
+    rows = np.tile(scale.mean, (DRAWN_ROWS, 1))
     if imputer is None:  # replacements then do not depend on the other readings
-        return np.tile(scale.mean, (DRAWN_ROWS, 1))
+        return rows
     covariance = np.linalg.pinv(imputer.precision.astype(np.float64))
     centre = np.zeros(len(covariance))
     rng = np.random.default_rng(0)
     scores = rng.multivariate_normal(centre, covariance, DRAWN_ROWS, check_valid="ignore")
-    return np.asarray(imputer.mean + imputer.unit * scores, np.float32)
+    rows[:, : len(centre)] = imputer.mean + imputer.unit * scores
+    return rows
 
 
 def _regress(inputs: Float64Array, is_kept: Mask) -> tuple[Float32Array, Float32Array]:
@@ -93,16 +96,19 @@ def _regress(inputs: Float64Array, is_kept: Mask) -> tuple[Float32Array, Float32
     return slopes.astype(np.float32), levels.astype(np.float32)
 
 
-def _narrow_experience(old: Experience, is_kept: Mask) -> Experience:
+def narrow_experience(old: Experience, is_kept: Mask) -> Experience:
+    """What an export needs of it.  is_kept: bool[width], the inputs that remain."""
     return evolve(
         old.for_exports(),
         extent=None if old.extent is None else old.extent[:, is_kept],
         slopes=None if old.slopes is None else old.slopes[:, is_kept],
-        imputer=old.imputer and _narrow_imputer(old.imputer, is_kept),
+        imputer=old.imputer and _narrow_imputer(old.imputer, is_kept[: len(old.imputer.mean)]),
     )
 
 
 def _narrow_imputer(old: Imputer, is_kept: Mask) -> Imputer:
+    if is_kept.all():
+        return old
     covariance = np.linalg.pinv(old.precision.astype(np.float64))
     precision = np.linalg.pinv(covariance[np.ix_(is_kept, is_kept)])
     return Imputer(

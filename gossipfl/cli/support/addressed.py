@@ -37,7 +37,7 @@ def _option(*names: str, **settings: Any) -> click.Option:
 
 # Followed by a number, --history counts days. Alone, it asks a model for running means.
 DAYS_FLAG: Final = "--history DAYS"
-_DAYS: Final = re.compile(r"[\d.]+")
+_DAYS: Final = re.compile(r"\.?\d[\d.]*")
 OPTIONS: Final = (
     _option(
         "--for",

@@ -20,12 +20,15 @@ from gossipfl.data.transforms.steps import (
     Reshape,
 )
 from gossipfl.exports.formats import numpy_functions
+from gossipfl.exports.formats.numpy_history import predict_at
 from gossipfl.exports.formats.numpy_layers import WRITERS, write_int8
 from gossipfl.exports.formats.numpy_steps import Script
 from gossipfl.exports.formats.parts import (
     VALUES,
+    WITH_HISTORY,
     answer_of,
     answer_steps,
+    filling_of,
     legend,
     line_steps,
     offsets_of,
@@ -62,7 +65,7 @@ import types
 {functions}
 
 
-def predict(readings):
+def predict(readings{past}):
     """The {answers} [examples, {width}] for raw readings [examples, {shape}]"""
     x = np.asarray(readings, np.float64)
     if {features} not in np.cumprod(x.shape[::-1]):
@@ -89,6 +92,8 @@ def numpy_program(model: UsableModel) -> bytes:
     if (offsets := offsets_of(model, np.float64)) is not None:
         script.apply((Apply("subtract", offsets),))
     script.apply((Cast(np.float32), *reading_steps(model)))
+    if width := manifest.schema.history_width:
+        script.add(f"np.concatenate([x, past + np.zeros((len(x), 1, {width}), np.float32)], 2)")
     if extractor := manifest.schema.extractor:
         script.shape((extractor.rows, extractor.channels))
         script.add(f"np.empty((len(x), {extractor.inputs}), np.float32)", "features")
@@ -117,14 +122,21 @@ def numpy_program(model: UsableModel) -> bytes:
         summary = f"\n{wrapper.summary}. It computes these inputs itself.\n"
         binding = _binding(wrapper.python)
         constants |= wrapper.settings
+    if manifest.schema.history_s:
+        uses[predict_at.__module__] = predict_at.__name__
+        summary = f"\npredict_at(time_s, readings, state) {WITH_HISTORY}.\n"
+        binding = _binding(predict_at)
+        constants |= {"SENSORS": _sensors(model), "HALF_LIFE_S": manifest.schema.history_s}
     imports, functions = _copy_source(uses)
+    schema = manifest.schema.with_history(0.0)
     text = PROGRAM.format(
         mark=MARK,
         title=spec.summary(),
         answers=answer_of(model) if answer_of(model) == VALUES else "probabilities",
-        width=manifest.schema.outputs,
-        shape=", ".join(map(str, manifest.schema.shape)),
-        features=manifest.schema.readings,
+        width=schema.outputs,
+        shape=", ".join(map(str, schema.shape)),
+        features=schema.readings,
+        past=", past=0" if manifest.schema.history_s else "",
         imports=imports,
         names="\n".join(f"{name} = {value!a}" for name, value in constants.items()),
         summary=summary,
@@ -134,6 +146,16 @@ def numpy_program(model: UsableModel) -> bytes:
         numbers=_encoded(script),
     )
     return text.encode()
+
+
+def _sensors(model: UsableModel) -> list[tuple[int, float, list[float]]]:
+    """The place of each reading that has running means, its offset, and its error codes."""
+    schema = model.manifest.schema
+    codes = filling_of(model).codes
+    return [
+        (place, schema.named_rules[name].offset, [] if codes is None else codes[:, place].tolist())
+        for name, place in schema.history_places.items()
+    ]
 
 
 def _expression(script: Script, value: object, name: str = "") -> str:

@@ -17,6 +17,8 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.preprocessing.arrays import input_offsets
 from gossipfl.data.preprocessing.filling import code_table, fill_step, missing_among
+from gossipfl.data.preprocessing.running_means import RunningMeans
+from gossipfl.data.transforms.history import STEPS
 from gossipfl.data.transforms.steps import (
     Apply,
     Clip,
@@ -45,6 +47,7 @@ DESCRIPTION: Final = "gossipfl"
 INPUT: Final = "features"
 OUTPUTS: Final = {VALUES: "values", CLASSES: "probabilities", LABELS: "probabilities"}
 SAMPLES = 256
+WITH_HISTORY: Final = "also takes the time, and answers with the running means of earlier rows"
 
 
 @frozen(eq=False)
@@ -125,7 +128,7 @@ def filling_of(model: UsableModel) -> Fill:
     """How missing readings are replaced. For inputs that a task computes, it is their mean."""
     schema = model.manifest.schema
     if _own_names(model) is None:
-        fill = fill_step(schema, model.row_scale)
+        fill = fill_step(schema.with_history(0.0), model.row_scale)
         # A task's function removes the codes itself, and can pass changes in place of readings.
         return evolve(fill, codes=None if wrapper_of(model) else _codes_of(model))
     means = np.zeros(1, np.float32) if model.scale is None else model.scale.mean
@@ -140,11 +143,6 @@ def _codes_of(model: UsableModel) -> Float32Array | None:
         return None
     taught = missing_among(model.known.lesson_codes, schema, scale)
     return code_table(schema, dict.fromkeys((*model.known.input_codes, *taught)))
-
-
-def input_steps(model: UsableModel) -> Steps:
-    """From the readings to the inputs of the first layer, if there is no feature extractor."""
-    return *reading_steps(model), *scaling_steps(model)
 
 
 def reading_steps(model: UsableModel, offsets: Float32Array | None = None) -> Steps:
@@ -267,9 +265,19 @@ def sample_rows(model: UsableModel) -> Float32Array:
     return found.reshape(SAMPLES, schema.readings)
 
 
+def sample_log(model: UsableModel) -> tuple[Float64Array, Float32Array, Float32Array]:
+    """Random rows for a model with history: uneven times, present features, and all features."""
+    schema = model.manifest.schema
+    rng = np.random.default_rng(0)
+    seconds = np.cumsum(rng.exponential(schema.history_s / STEPS, SAMPLES)).round(3)
+    rows = sample_rows(model)
+    RunningMeans(schema).fill(rows, seconds, {})
+    return seconds, rows[:, : schema.present_width], rows
+
+
 def offsets_of(model: UsableModel, kind: type[np.floating] = np.float32) -> NDArray[Any] | None:
     """[inputs], which are subtracted from raw readings, or None if all are 0."""
-    schema = model.manifest.schema
+    schema = model.manifest.schema.with_history(0.0)
     return input_offsets(schema).astype(kind) if schema.offsets and not _own_names(model) else None
 
 
@@ -295,7 +303,7 @@ def legend(model: UsableModel) -> dict[str, list[str]]:
     own = _own_names(model)
     found = dict[str, list[str]]()
     if own or not isinstance(schema.columns, int):
-        found["features"] = list(own[0] if own else schema.row_names)
+        found["features"] = list(own[0] if own else schema.present_names)
         known = schema.column_units
         units = [known.get(name, "") for name in found["features"]]
         if any(units):

@@ -23,7 +23,8 @@ READINGS_MAX: Final = 1024
 WAITING_MAX: Final = 10_000
 WAITING_READINGS_MAX: Final = 100_000
 # The call with which the node's own process has an answerer published.
-PUBLISH: Final = "publish"  # Seconds by which a caller's clock can be ahead.
+PUBLISH: Final = "publish"
+# Seconds by which a caller's clock can be ahead.
 AHEAD_S: Final = 60.0
 # The name of "predict" for callers that may not teach.
 GUEST_PREDICT: Final = "predict as a guest"

@@ -88,6 +88,7 @@ def plan_for(manifest: Agreement, config: NodeConfig) -> DevicePlan:
         "basis": manifest.basis != "identity",
         "exchange_basis": manifest.exchange_basis != PLAIN,
         "quantise": manifest.quantise != "none",
+        "history": bool(manifest.schema.history_s),
         "personal": manifest.has_own_parts,
         "scheme=plain": manifest.scheme != "anchored",
         "codec": bool(manifest.codec),

@@ -40,6 +40,11 @@ def find_differences(model: Manifest, cluster: Manifest) -> Iterator[str]:
             yield f"its {name} is {own}, not {wanted}"
 
 
+def loses_history(model: Schema, cluster: Schema) -> bool:
+    """Whether the cluster lacks the model's running means. Those of a similar half-life will do."""
+    return bool(model.history_s) and not _are_near(model.history_s, cluster.history_s)
+
+
 def _layers(layers: Sequence[Layer]) -> str:
     """Such as "Dense 32, ReLU"."""
     return ", ".join(" ".join(map(str, describe(each).values())) for each in layers) or "none"

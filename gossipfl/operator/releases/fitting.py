@@ -12,19 +12,20 @@ from attrs import frozen
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.answers.translating import without_local_columns
+from gossipfl.answers.translating import without_history, without_local_columns
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array
 from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.cells.words import Names
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import SCALED_MAX, ExampleScale
+from gossipfl.data.transforms.history import HALF_LIVES, KNOWN
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.statistics import EXAMPLE, REACH, ROW, Scale
 from gossipfl.errors import ConfigError
 from gossipfl.learning.models.layers import Dense, FakeQuantise
 from gossipfl.learning.models.personalisation import PASSING
-from gossipfl.operator.releases.differences import find_differences
+from gossipfl.operator.releases.differences import find_differences, loses_history
 
 MARK: Final = "missing"
 # Deviations by which an input may differ: without a conversion, and if none is possible.
@@ -73,6 +74,8 @@ def fitted(model: TrainedModel, cluster: Manifest) -> Float32Array:
     if model.manifest.layers != cluster.layers:
         model = first_of(model)
     model = without_local_columns(model, cluster.schema.row_columns)
+    if loses_history(model.manifest.schema, cluster.schema):
+        model = without_history(model)
     _refuse([*find_differences(model.manifest, cluster)])
     sources = _sources(model, cluster)
     width = cluster.schema.inputs
@@ -209,7 +212,9 @@ def _lanes(schema: Schema) -> list[Lane]:
         fill = 0.0 if rule.values else rule.fill  # beside a mark, a missing text has zeros
         lanes += [Lane(column, part, rule.offset, fill, mark) for part in parts]
         lanes += [Lane(column, MARK)] * rule.marked
-    return lanes
+    for column in schema.history_places:
+        lanes += [Lane(column, f"mean {span}") for span in HALF_LIVES]
+    return [*lanes, Lane(KNOWN)] if schema.history_s else lanes
 
 
 def _scale(manifest: Manifest, scale: Scale | None) -> tuple[Float64Array, Float64Array]:

@@ -18,10 +18,11 @@ from gossipfl.exports.formats.parts import (
     LAYER_STEPS,
     answer_steps,
     difference,
-    input_steps,
     parts_of,
+    reading_steps,
     sample_readings,
     sample_rows,
+    scaling_steps,
 )
 from gossipfl.learning.models.layers import Dense, ReLU
 from tests.exports.formats.models import ABC, INPUTS, LAYERS, trained
@@ -38,6 +39,10 @@ TRANSFORMS = {
     **INPUTS,
     **{f"basis {name}": {"basis": example} for name, (_, example) in BASES.items()},
 }
+
+
+def input_steps(model):
+    return *reading_steps(model), *scaling_steps(model)
 
 
 def model_with(name, **options):
