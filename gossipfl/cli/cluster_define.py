@@ -380,6 +380,8 @@ def _confirm(
         click.echo(f"Devices {'can now' if grow else 'no longer'} add classes and columns.")
     elif not plan.renewed and restricts(former, plan.tasks):
         click.echo("Later definitions leave these columns out too.")
+    elif not plan.renewed and _count_declined(asked) > _count_declined(former):
+        click.echo("Later definitions get no running means by themselves.")
     elif not plan.renewed and has_same_tasks:
         if not is_lacking:
             click.echo("Only the groups are new." if forms_groups else "Nothing changes.")
@@ -400,6 +402,10 @@ def _confirm(
         question = "Define it without waiting?" if is_early else "Define it?"
         click.confirm(question, default=not is_early, abort=True)
     return True
+
+
+def _count_declined(tasks: "Sequence[Task]") -> int:
+    return sum(each.options.get("history") is False for each in tasks)
 
 
 def _reads_anew(new: Manifest, former: "Sequence[Task]") -> bool:

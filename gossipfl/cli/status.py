@@ -258,6 +258,7 @@ def _results(status: NodeStatus, watched: MachinesStatus) -> Lines:
     return [
         *_learning(status, watched),
         *_quick_layers(status),
+        *(("history", f"{each.task}: {each.note}") for each in status.history),
         *_tasks(status),
         *([("words", ", ".join(watched.words))] if watched.words else []),
         *describe_privacy(status),

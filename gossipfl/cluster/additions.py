@@ -4,11 +4,12 @@ from collections.abc import Mapping
 from typing import Final
 
 import msgpack
-from attrs import Factory, frozen
+from attrs import Factory, evolve, frozen
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
 from gossipfl.cluster.offer import NAME_MAX, decode_offer, encode_offer
+from gossipfl.data.recipe import STEP_MAX_S, STEP_MIN_S
 from gossipfl.data.schema_inference.outline import (
     END_MAX,
     WORD_MAX,
@@ -25,6 +26,8 @@ SEALED_MAX: Final = 30_000
 NAMES_MAX: Final = 100
 COLUMN_BYTES_MAX: Final = 12_000
 
+Ratios = Mapping[str, tuple[float, float]]
+
 
 @frozen(kw_only=True)
 class Additions:
@@ -34,6 +37,8 @@ class Additions:
     texts: those of each input that it does not have yet, the most frequent first.
     ranges: of the targets that have outgrown their scale.
     own_texts: the plain forms of its opaque names, for the device's log. They are not sent.
+    history: for each task that it has tested, the half-life and the result of `find_ratio`. None
+        does not show that the device can compute running means.
     """
 
     classes: Mapping[str, tuple[str, ...]] = Factory(dict)
@@ -42,6 +47,7 @@ class Additions:
     texts: Mapping[str, tuple[str, ...]] = Factory(dict)
     ranges: Mapping[str, Range] = Factory(dict)
     own_texts: tuple[str, ...] = ()
+    history: Ratios | None = None
 
     @property
     def names(self) -> frozenset[str]:
@@ -60,7 +66,8 @@ def seal_additions(additions: Additions, reader: bytes) -> bytes:
         offer = encode_offer(Outline(columns=additions.columns[:most]), COLUMN_BYTES_MAX)
         texts = {name: own[:most] for name, own in [*additions.texts.items()][:most]}
         ranges = dict([*additions.ranges.items()][:most])
-        packed = msgpack.packb((classes, offer, additions.lacking[:most], texts, ranges))
+        lacking = additions.lacking[:most]
+        packed = msgpack.packb((classes, offer, lacking, texts, ranges, additions.history))
         sealed = bytes(SealedBox(PublicKey(reader)).encrypt(packed))
         if len(sealed) <= SEALED_MAX or not most:
             return sealed
@@ -71,7 +78,9 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
     """Later releases can append fields. Raises RemoteProtocolError."""
     try:
         packed = SealedBox(PrivateKey(key.secret)).decrypt(sealed)
-        classes, offer, lacking, texts, ranges, *_ = msgpack.unpackb(packed, use_list=False)
+        classes, offer, lacking, texts, ranges, *later = msgpack.unpackb(packed, use_list=False)
+        history = next(iter(later), None)
+        _check_ratios({} if history is None else history)
         _check_words(classes)
         _check_words(texts)
         _check_names(lacking, NAME_MAX)
@@ -79,7 +88,16 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
         columns = decode_offer(offer).columns[:NAMES_MAX]
     except CryptoError, ValueError, TypeError, msgpack.UnpackException:
         raise RemoteProtocolError("sent a malformed list of classes and columns") from None
-    return Additions(classes=classes, columns=columns, lacking=lacking, texts=texts, ranges=ranges)
+    asked = Additions(classes=classes, columns=columns, lacking=lacking, texts=texts, ranges=ranges)
+    return evolve(asked, history=history)
+
+
+def _check_ratios(ratios: object) -> None:
+    if not isinstance(ratios, dict):
+        raise TypeError
+    for half_life_s, ratio in ratios.values():
+        if not (STEP_MIN_S <= half_life_s <= STEP_MAX_S and 0 <= ratio <= END_MAX):
+            raise ValueError
 
 
 def _check_words(by_column: object) -> None:

@@ -301,6 +301,11 @@ class Schema:
         return is_row and not is_other and bool(self._measured_places)
 
     @property
+    def lacks_history(self) -> bool:
+        """Whether it could have running means, and has none."""
+        return self.can_have_history and not (self.history_s or self.independent)
+
+    @property
     def _measured_places(self) -> dict[str, int]:
         lanes = zip(self.row_columns, self.rules, self.places, strict=False)
         return {

@@ -392,6 +392,15 @@ class DroppedStatus:
 
 
 @frozen(kw_only=True)
+class HistoryStatus:
+    """What running means would gain a task.  share: the part of the error that they remove."""
+
+    task: str
+    share: float
+    note: str
+
+
+@frozen(kw_only=True)
 class NodeStatus:
     """Counts, aggregates and predictions. Of readings, only the newest ones of addresses.
 
@@ -420,6 +429,7 @@ class NodeStatus:
     private: list[str]
     privacy: PrivacyStatus | None = None
     course: CourseStatus | None = None
+    history: list[HistoryStatus] = Factory(list)
     samples: int
     loss: float | None
     best_validation_loss: float | None

@@ -190,6 +190,10 @@ class Definitions:
 
     def note_request(self, author: bytes, sealed: bytes) -> None:
         self.requests[author] = sealed
+        self.wake()
+
+    def wake(self) -> None:
+        """There is a request, or something that can lead to one or to a definition."""
         self.requested.set()
         self.requested = trio.Event()
 
@@ -206,8 +210,7 @@ class Definitions:
     def note_lessons(self, count: int) -> None:
         """A machine has this many now."""
         if self.lessons_due is not None and count >= self.lessons_due:
-            self.requested.set()
-            self.requested = trio.Event()
+            self.wake()
 
     def note_release(self, subject: int, signed: bytes, *, is_adopted: bool) -> None:
         self.releases[subject] = signed, is_adopted

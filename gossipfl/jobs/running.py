@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -23,6 +23,7 @@ from gossipfl.jobs.predictions import Predictions
 from gossipfl.jobs.rollouts.releases import Releases
 from gossipfl.jobs.training.drift_warning import DRIFT
 from gossipfl.jobs.training.folder_watcher import open_watchers
+from gossipfl.jobs.training.history_watch import watch_history
 from gossipfl.jobs.training.local_training import open_training, rows_of
 from gossipfl.jobs.training.rehearsing import Rehearsing
 from gossipfl.jobs.undefined import NoRounds
@@ -225,6 +226,7 @@ class RunningJob:
             self.summaries,
             self.local,
             rows_of(self.training),
+            partial(watch_history, self.context, self.model),
             *open_watchers(self.context, rows_of(self.training), self._open_late_results),
             task_status=task_status,
         )

@@ -110,7 +110,7 @@ class Agent:
         self.alarms = self.machines.first.alarms
         self.parts = Parts(context, self.peers, self.jobs, self.machines)
         self._certificate_watch = _CertificateWatch(context, self.peers.membership)
-        self._requests = _open_requests(context, self.jobs)
+        self._requests = _open_requests(context, self.jobs, self.peers)
         self._revocations = RevocationTopic(context, self.peers.mesh, self.records)
         definitions = DefinitionTopic(context)
         certificates = CertificateTopic(context, self._revocations, definitions, self.records)
@@ -301,12 +301,12 @@ def _open_app_services(context: JobContext, peers: Peers) -> "list[AppService]":
     return open_services(context, peers.mesh)
 
 
-def _open_requests(context: JobContext, jobs: list[RunningJob]) -> "Requests | None":
+def _open_requests(context: JobContext, jobs: list[RunningJob], peers: Peers) -> "Requests | None":
     if context.definitions is None or not context.definitions.grows:
         return None
     from gossipfl.node.additions.requests import Requests  # other clusters do without it
 
-    return Requests(context, jobs)
+    return Requests(context, jobs, peers)
 
 
 def _run_further(context: JobContext, peers: Peers, first: RunningJob) -> list[RunningJob]:

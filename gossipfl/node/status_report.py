@@ -19,6 +19,7 @@ from gossipfl.fleet.status import (
     BudgetStatus,
     DefinitionStatus,
     EngineStatus,
+    HistoryStatus,
     JobStatus,
     NeighbourStatus,
     NodeStatus,
@@ -82,6 +83,7 @@ def report_status(
         private=list(context.agreement.private),
         privacy=report_privacy(jobs),
         course=releases.courses.course_status() if releases.courses else None,
+        history=[*filter(None, map(_history, jobs))],
         samples=samples if training.inputs.teaches and training.learner.samples else 0,
         loss=None if math.isnan(progress.loss) else progress.loss,
         best_validation_loss=best.loss if best else None,
@@ -283,6 +285,16 @@ def _definition(context: JobContext) -> DefinitionStatus | None:
         return None
     next_step = "" if context.job.has_model else definitions.next_step
     return DefinitionStatus(number=definitions.ordinal, next=next_step)
+
+
+def _history(job: RunningJob) -> HistoryStatus | None:
+    gain = job.context.progress.history
+    if gain is None or not gain.is_clear:
+        return None
+    note = f"{gain.describe()}; `gossipfl cluster define --history` adds them"
+    return HistoryStatus(
+        task=job.context.agreement.task_name, share=round(gain.share, 2), note=note
+    )
 
 
 def _best_error(context: JobContext, own: NodeModel) -> float | None:

@@ -17,6 +17,7 @@ from gossipfl.protocol.membership.twins import REMEMBERED_S
 from gossipfl.runtime.flags import Flag
 
 if TYPE_CHECKING:  # they would bring the cleaning of rows into the gossip engine
+    from gossipfl.answers.history_trial import HistoryGain
     from gossipfl.fleet.groups import GroupStatus
     from gossipfl.fleet.states import State
     from gossipfl.fleet.view import Silence
@@ -44,6 +45,7 @@ class Progress:
     own: the model with which this device answers, if it is not the shared one with the offsets.
     has_local_rows: whether the quality is measured on rows of a local definition.
     gain: what the cluster gains this device, or None until that is measured.
+    history: what running means would gain it, if that is known.  tests_history: a test is due.
     constant_loss: the approximate validation loss of a model that always predicts the same. None
         if a model need not be better, as in clusters without labels.
     learning_rate: None if an application chooses it.
@@ -114,6 +116,8 @@ class Progress:
     pause: Pause | None = None
     may_train: bool = True
     is_untaught: bool = False
+    history: "HistoryGain | None" = None
+    tests_history: bool = False
     release: int = 0
     settings_release: int = 0
     drift: float | None = None

@@ -28,6 +28,8 @@ UNEQUAL: Final = "unequal_machines"
 # record of which columns of a file the operator has left out, and members never know them. Its
 # value is True, or the columns that need no such option.
 NAMED_COLUMNS: Final = "named_columns"
+# The one option whose False is stored, since evidence decides without it.
+HISTORY: Final = "history"
 WITHOUT: Final = "without"
 # Those of WITHOUT that the first device leaves out. Its offers lack them, which is no error.
 UNOFFERED: Final = "unoffered"
@@ -47,18 +49,19 @@ FROM_FILES: Final = ("model", "class_weights")
 # Each of these defines the layers, and replaces the others.
 _LAYERS: Final = frozenset({"hidden", "linear", "model"})
 _OF_ANOMALIES: Final = frozenset(options_of(TASK_OPTIONS[SELECTORS[ANOMALIES]]))
+_OF_TARGETS: Final = ("pieces", "stride", "horizon", "class_weights", HISTORY)
 # Options that are left to the other tasks of a cluster, by the option that selects a task.
 _UNSUITED: Final = {
-    ANOMALIES: {"pieces", "stride", "horizon", "window_label", "class_weights", "loss_function"},
-    "ahead": {"pieces", "stride", "horizon", "window", "clock", "column", "class_weights"},
+    ANOMALIES: {*_OF_TARGETS, "window_label", "loss_function"},
+    "ahead": {*_OF_TARGETS, "window", "clock", "column"},
 }
 
 
 def given_only(options: Options) -> dict[str, Any]:
     """The options that the user has given, with tuples for lists."""
-    given = {key: each for key, each in options.items() if each is not None and each is not False}
+    given = {key: each for key, each in options.items() if each is not False or key == HISTORY}
     found = {key: tuple(each) if isinstance(each, list) else each for key, each in given.items()}
-    return {key: each for key, each in found.items() if each != ()}
+    return {key: each for key, each in found.items() if each not in (None, ())}
 
 
 def decode_choices(content: bytes, origin: Path) -> dict[str, Options]:
@@ -135,6 +138,8 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     if given.keys() & {"target", *SELECTORS} and not is_same:
         kept = {"target"} if given.keys() & SELECTORS.keys() - DEFAULT_TASK.keys() else set()
         found = {key: each for key, each in found.items() if key not in OF_TASK - kept}
+    if given.get("privacy") and found.get(HISTORY):
+        del found[HISTORY]
     if given.keys() & _LAYERS:
         found = {key: each for key, each in found.items() if key not in _LAYERS}
     for one, other in (("column", "without"), ("without", "column")):

@@ -146,7 +146,12 @@ class Readings:
     @property
     def seen(self) -> int:
         """Number of rows received, including those that were dropped."""
-        return self._train.seen + self._held_back.seen + self.unlabelled.seen
+        return self.seen_labelled + self.unlabelled.seen
+
+    @property
+    def seen_labelled(self) -> int:
+        """The same for those with a target."""
+        return self._train.seen + self._held_back.seen
 
     @property
     def seen_training(self) -> int:

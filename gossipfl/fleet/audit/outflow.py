@@ -82,6 +82,9 @@ FLOWS: Final = (
          "that exceeds the model's scale, and the inputs for which the device has no sensor",
          "nodes with the signing key, and then all members", "JobFrame DefinitionUpdate",
          "texts", Need.GROWTH),
+    Flow("By how much running means lower its error, and the rounded interval of its rows",
+         "nodes with the signing key, and the interval then all members",
+         "JobFrame DefinitionUpdate", "scores", Need.GROWTH),
     Flow("Names, units, classes, quantiles and rounded scales of its first rows, and hashes of "
          "texts that do not look like names or addresses. A protected cluster gets only the texts "
          "that --columns names. If it predicts classes or values from a table, the only statistics "

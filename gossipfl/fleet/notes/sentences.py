@@ -112,6 +112,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "definition.local": Sentence(
         "This device has a local definition: {summary}.", about=("summary",)
     ),
+    "history.tested": Sentence("On this device, {summary}."),
     "definition.used": Sentence(
         "This device began to learn with version {number} of the cluster's columns and layers.",
         about=("number",),

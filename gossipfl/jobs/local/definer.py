@@ -293,8 +293,7 @@ class LocalDefiner:
 
 
 def _count_labelled(rows: TrainingData) -> int:
-    readings = (each.readings for each in rows.machines.values())
-    return sum(each.seen_training + each.seen_held_back for each in readings)
+    return sum(each.readings.seen_labelled for each in rows.machines.values())
 
 
 def _count_lacks(rows: TrainingData) -> tuple[int, ...]:

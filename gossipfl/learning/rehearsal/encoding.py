@@ -60,7 +60,7 @@ class SummaryCodec:
                 self.inputs.append(key_of(name, rule.unit, rule.offset, name in schema.increases))
             if rule.values or rule.marked:
                 self._categories.append(list(places))
-        self.inputs += map(key_of, names[schema.present_width :])
+        self.inputs += map(key_of, names[len(names) - schema.history_width :])
 
     @property
     def capacity(self) -> int:
@@ -151,8 +151,12 @@ class SummaryCodec:
         )
 
     def _present_mean(self, mean: Float32Array, sources: IndexArray) -> Float32Array:
-        """A new column is unknown. A new text or mark of a known column has not occurred."""
+        """A new column is unknown. A new text or mark of a known column has not occurred.
+
+        Rows from before their running means are single rows.
+        """
         present = np.where(sources >= 0, mean[sources], np.float32(np.nan))
+        np.nan_to_num(present[len(present) - self.schema.history_width :], copy=False)
         for places in self._categories:
             if not np.isnan(present[places]).all():
                 present[places] = np.nan_to_num(present[places])

@@ -5,12 +5,13 @@ from typing import Final
 from weakref import WeakKeyDictionary
 
 import trio
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
-from gossipfl.cluster.additions import SEALED_MAX, Additions, seal_additions
+from gossipfl.cluster.additions import SEALED_MAX, Additions, Ratios, seal_additions
 from gossipfl.common.listing import first_names
 from gossipfl.data.cells.opaque_texts import spelled_out
 from gossipfl.gossip.links.mesh import Neighbour
+from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.spreading import Topic
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.running import RunningJob
@@ -20,12 +21,17 @@ from gossipfl.protocol.security.authority import box_key_of
 from gossipfl.protocol.security.fields import sized, unpack, whole
 from gossipfl.protocol.wire.definitions import ADDITIONS_JOB, JobFrame
 from gossipfl.protocol.wire.messages import Message
+from gossipfl.runtime.service import run_together, wait_for_any
 
 KIND: Final = "additions"
 BODY_MAX: Final = SEALED_MAX + 100
 # Further members get their turn with the next definition.
 REQUESTS_MAX: Final = 64
 NAMED_MAX: Final = 8
+# Reports on history can stay without a definition, so larger clusters would fill all places.
+REPORTERS_MAX: Final = REQUESTS_MAX // 2
+# Seconds for which a report waits. By then, a definition has ended most other requests.
+REPORT_S: Final = 5.0
 
 
 @frozen
@@ -43,18 +49,21 @@ class Request:
 class Requests(Topic):
     """A link carries each request once, and the next definition ends all of them.
 
-    A device whose rows suit the definition sends nothing.
+    A device whose rows suit the definition sends nothing, until a member has a lasting request.
+    That can be a gain by history, so the device then reports what it has found itself.
     """
 
     messages = (ADDITIONS_JOB,)
     is_from_key = False
     pause_s = 1.0
 
-    def __init__(self, context: JobContext, jobs: Sequence[RunningJob]) -> None:
+    def __init__(self, context: JobContext, jobs: Sequence[RunningJob], peers: Peers) -> None:
         assert context.definitions is not None
         self._context = context
         self._definitions = context.definitions
         self._jobs = jobs
+        self._peers = peers
+        self._own = self._definitions.number, Additions()
         self._by_author: dict[bytes, tuple[Request, bytes]] = {}
         self._known: WeakKeyDictionary[Neighbour, dict[bytes, Request]] = WeakKeyDictionary()
 
@@ -102,6 +111,43 @@ class Requests(Topic):
 
     async def run(self) -> None:
         """Watch the rows of this device until cancelled."""
+        await run_together(self._ask_for_additions, self._report_history)
+
+    async def _report_history(self) -> None:
+        definitions = self._definitions
+        while True:
+            news = definitions.requested.wait, definitions.changed.wait
+            ratios = self._find_ratios()
+            if ratios not in (None, self._published.history):
+                self._publish(definitions.number, evolve(self._published, history=ratios))
+            await wait_for_any(*news)
+            await trio.sleep(REPORT_S)
+
+    def _find_ratios(self) -> Ratios | None:
+        """None while the device has nothing to report."""
+        manifests = self._definitions.manifests()
+        agreements = self._definitions.without_model, *manifests
+        if any(each.protection.measures for each in agreements):
+            return None
+        is_small = len(self._peers.overlay.members) < REPORTERS_MAX
+        if not (is_small and any(each.schema.lacks_history for each in manifests)):
+            return None
+        jobs = {job.context.agreement.task_name: job.context.progress for job in self._jobs}
+        if any(each.tests_history for each in jobs.values()):
+            return None
+        gains = {name: each.history for name, each in jobs.items() if each.history}
+        self._drop_outdated()
+        if not (self._by_author or any(each.is_clear for each in gains.values())):
+            return None
+        return {name: (x.half_life_s, round(x.ratios[0], 2)) for name, x in gains.items()}
+
+    @property
+    def _published(self) -> Additions:
+        """This device's request for the newest definition."""
+        number, additions = self._own
+        return additions if number == self._definitions.number else Additions()
+
+    async def _ask_for_additions(self) -> None:
         columns = self._context.open_columns()
         if columns is None:
             return
@@ -117,7 +163,7 @@ class Requests(Topic):
                 if additions is not None and additions.names != asked:
                     asked = additions.names
                     self._definitions.own_texts = additions.own_texts
-                    self._publish(number, additions)
+                    self._publish(number, evolve(additions, history=self._published.history))
                     self._report(additions)
                 await watch.wait(files, is_asking=bool(asked))
 
@@ -131,6 +177,7 @@ class Requests(Topic):
             self._context.observer.emit("definition.requested", names=first_names(names, NAMED_MAX))
 
     def _publish(self, number: int, additions: Additions) -> None:
+        self._own = number, additions
         reader = box_key_of(self._context.credentials.authority)
         edition = int(1000 * self._context.environment.wall_clock())
         if former := self._by_author.get(self._context.own_key):

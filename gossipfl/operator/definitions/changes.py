@@ -15,6 +15,7 @@ from gossipfl.data.preprocessing.switches import STATES
 from gossipfl.data.quality.sizes import OUTGROWN
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.history import describe_span
 from gossipfl.tasks.registry import task_name, task_of
 
 WIDENS: Final = "widens the range of "
@@ -117,6 +118,10 @@ def schema_changes(before: Schema, after: Schema) -> list[str]:
             scale = scales.get(former.get(name, name))
             if scale is not None and deviation > OUTGROWN * scale[1]:
                 found.append(f"{WIDENS}{name}")
+    if after.history_s not in (0, before.history_s):
+        found.append(f"adds running means of {describe_span(after.history_s)}")
+    elif before.history_s and not after.history_s:
+        found.append("drops the running means")
     if before.step_s != after.step_s and after.step_s:
         found.append(f"has a row every {after.step_s:g} s")
     return found

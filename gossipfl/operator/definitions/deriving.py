@@ -18,7 +18,9 @@ from gossipfl.data.cells.words import find_name
 from gossipfl.data.format import FileFormat
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.constants import coarse_scale, public_scale
+from gossipfl.data.transforms.history import half_life_for
 from gossipfl.data.transforms.pieces import even_knots, respaced, usual_pieces
+from gossipfl.errors import ConfigError
 from gossipfl.learning.settings import TrainingSettings
 from gossipfl.operator.definitions.merge import (
     OF_PIECES,
@@ -141,20 +143,39 @@ def derive(
     name: of the cluster.  like: the file from which the schema is. Raises ConfigError.
     """
     spec, cluster = read_specs(options if former is None else without_files(options, former.named))
+    # The inputs from history follow from the columns, so they are added last.
+    plain = evolve(needs, proposed=needs.proposed and needs.proposed.with_history(0.0))
     if former is None:
-        schema = next_schema(None, needs, options, frozenset())
+        schema = next_schema(None, plain, options, frozenset())
     else:
-        schema = next_schema(former.manifest.schema, needs, options, former.named)
-        if schema is former.manifest.schema:
+        present = former.manifest.schema.with_history(0.0)
+        schema = next_schema(present, plain, options, former.named)
+        if schema is present and not needs.history_s:
             return former.manifest
     if is_row_model(schema):
-        schema = evolve(schema, knots=_knots(schema, needs, former, spec, cluster))
+        schema = evolve(schema, knots=_knots(schema, plain, former, spec, cluster))
+    if spec.history is not False and not cluster.privacy:
+        schema = _with_history(schema, needs, former, is_asked=bool(spec.history))
     fresh = manifest_for(name, schema, spec, cluster, like)
     is_continued = former is not None and task_name(former.manifest.schema) == task_name(schema)
     kept = _kept_fields(former, fresh, spec) if former and is_continued else {}
     kept["continual"] = fresh.continual and bool(options.get(CONTINUAL))
     with explained():
         return evolve(fresh, show_predictions=bool(options.get("show_predictions")), **kept)
+
+
+def _with_history(schema: Schema, needs: Needs, former: Former | None, *, is_asked: bool) -> Schema:
+    """A half-life stays, and so does what the model has learnt of it. Raises ConfigError."""
+    half_life_s = (former and former.manifest.schema.history_s) or needs.history_s
+    if is_asked and not half_life_s:
+        proposed = needs.proposed or schema
+        if not (proposed.history_s or proposed.step_s):
+            raise ConfigError(
+                "--history needs rows with times: name a file of them with --like, or give "
+                "--no-history"
+            )
+        half_life_s = proposed.history_s or half_life_for(proposed.step_s)
+    return schema.with_history(half_life_s) if is_asked or schema.can_have_history else schema
 
 
 def _knots(

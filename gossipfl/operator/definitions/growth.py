@@ -9,7 +9,7 @@ from typing import Final
 import trio
 from attrs import evolve
 
-from gossipfl.cluster.additions import Additions, open_additions
+from gossipfl.cluster.additions import Additions, Ratios, open_additions
 from gossipfl.cluster.draft import Definition, Step, prevailing
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.release import open_release
@@ -24,6 +24,7 @@ from gossipfl.errors import ConfigError, DataError, RemoteProtocolError, StateEr
 from gossipfl.node.device import Device
 from gossipfl.operator.definitions.changes import changes
 from gossipfl.operator.definitions.chips import note_served_chips, outdated_chips
+from gossipfl.operator.definitions.history_votes import can_all_follow, follow_votes
 from gossipfl.operator.definitions.released_settings import describe_losses, note_adoption
 from gossipfl.operator.definitions.task_list import Task, define, extended, schemas_of, tasks_of
 from gossipfl.operator.directory import Operator
@@ -100,6 +101,8 @@ class Growth:
         self._next_s: dict[int, float] = {}
         self._refused: dict[int, str] = {}
         self._collecting = Collecting()
+        self._reports: dict[str, Ratios] = {}
+        self._reported_for = 0
 
     @property
     def wait_s(self) -> float:
@@ -119,6 +122,8 @@ class Growth:
         if not self._device.definitions.grows:
             return
         note_served_chips(self._operator, self._device)
+        if await self.add_history():
+            return
         requests = [*self._requests()]
         self._collecting.note_askers({member.serial for member, _ in requests}, now_s)
         due = [x for x in requests if now_s >= self._next_s.get(x[0].serial, -math.inf)]
@@ -141,6 +146,48 @@ class Growth:
         for key in deferred:
             pending.setdefault(key, taken[key])
 
+    async def add_history(self) -> bool:
+        """Returns whether the devices' reports have led to a definition. See `extend`."""
+        self._take_reports()
+        if not self._reports:
+            return False
+        operator = self._operator
+        agent = self._device.agent
+        reports = {x.public_key: self._reports.get(x.public_key, {}) for x in operator.learners}
+        if not (agent and can_all_follow(operator, agent, self._reports)):
+            return False
+        with Home(operator.path / NODES).locked():
+            former = await self._read_tasks()
+            tasks = [await self._run(follow_votes, each, reports) for each in former]
+            if tasks == former or not self._is_current or tasks_of(operator) != former:
+                return False
+            await self._sign(former, tasks, self._read_spent(), operator.learners)
+        return True
+
+    def _take_reports(self) -> None:
+        """A mere report counts against no allowance, and delays no request."""
+        definitions = self._device.definitions
+        if self._reported_for != definitions.number:
+            self._reported_for = definitions.number
+            self._reports = {}
+        for member, additions in [*self._requests(with_seeds=True)]:
+            if additions.history is not None:
+                self._reports[member.public_key] = additions.history
+                if not additions.names:
+                    del definitions.requests[bytes.fromhex(member.public_key)]
+
+    @property
+    def _is_current(self) -> bool:
+        """Whether the directory has the node's newest definition. It follows within seconds."""
+        signed = self._operator.definition
+        return prevailing(signed, self._device.definitions.newest) == signed
+
+    async def _read_tasks(self) -> list[Task]:
+        # The directory follows the node with a delay, and can lack a recent adoption of settings.
+        if (known := self._device.definitions.releases.get(SETTINGS)) is not None:
+            await self._run(_note_adoption, self._operator, *known)
+        return tasks_of(self._operator)
+
     def _may_be_behind(self) -> bool:
         """Whether the key is restored, and only members out of reach know what came later."""
         agent = self._device.agent
@@ -156,10 +203,7 @@ class Growth:
         usual = await self._usual_readings() if any(x.columns or x.lacking for _, x in due) else {}
         spent = self._read_spent()
         command = f"gossipfl cluster define{cluster_flag(self._operator.path)}"
-        # The directory follows the node with a delay, and can lack a recent adoption of settings.
-        if (known := self._device.definitions.releases.get(SETTINGS)) is not None:
-            await self._run(_note_adoption, self._operator, *known)
-        tasks = former = tasks_of(self._operator)
+        tasks = former = await self._read_tasks()
         for member, additions in due:
             count, names = spent.get(member.serial, (0, 0))
             self._next_s[member.serial] = now_s + PAUSE_S
@@ -185,12 +229,11 @@ class Growth:
             spent[member.serial] = count + 1, names
             self._next_s[member.serial] = now_s + PAUSE_S * 2**count
         # After a definition by the operator, the devices ask again.
-        signed = self._operator.definition
-        is_current = prevailing(signed, self._device.definitions.newest) == signed
+        is_current = self._is_current
         if tasks != former and is_current and tasks_of(self._operator) == former:
             await self._sign(former, tasks, spent, [member for member, _ in due])
             return []
-        if not is_current:  # the directory follows within seconds
+        if not is_current:
             return [bytes.fromhex(member.public_key) for member, _ in due]
         return deferred
 
@@ -221,10 +264,12 @@ class Growth:
         """With the texts that this device has asked for, instead of their opaque names."""
         return evolve(manifest, schema=manifest.schema.readable(self._device.definitions.own_texts))
 
-    def _requests(self) -> Iterator[tuple[Member, Additions]]:
+    def _requests(self, *, with_seeds: bool = False) -> Iterator[tuple[Member, Additions]]:
         """Those of the devices that learn, and are not revoked."""
         requests = self._device.definitions.requests
-        for member in self._operator.learners if requests else ():
+        if not requests:
+            return
+        for member in self._operator.devices if with_seeds else self._operator.learners:
             if sealed := requests.get(bytes.fromhex(member.public_key)):
                 try:
                     yield member, open_additions(sealed, self._operator.box_key)

@@ -33,11 +33,13 @@ class Needs:
         are dropped. With None, the present ones stay.
     additions: what one device has beyond the present model.
     usual: a usual reading of each present input, for the machines that lack it.
+    history_s: the half-life of running means by which the devices have gained, or 0.
     """
 
     proposed: Schema | None = None
     additions: Additions = Factory(Additions)
     usual: Mapping[str, float] = Factory(dict)
+    history_s: float = 0.0
 
 
 def is_outlined(schema: Schema) -> bool:

@@ -45,6 +45,7 @@ from gossipfl.protocol.groups.columns import CHANGES_MIN
 from gossipfl.protocol.groups.ranges import READINGS_MIN
 from gossipfl.sources.live.names import find_sensor
 from gossipfl.tasks.draft_options import (
+    HISTORY,
     NAMED_COLUMNS,
     UNEQUAL,
     UNOFFERED,
@@ -131,6 +132,8 @@ def _from_manifest(name: str, options: Options, former: Former, *, needs_rows: b
     asked = former.named & OF_SCHEMA - {"states"}
     if "privacy" in former.named and options.get("privacy") and not schema.input_scale:
         asked |= {"privacy"}
+    if HISTORY in former.named and options.get(HISTORY) and not (schema.history_s or schema.step_s):
+        asked |= {HISTORY}
     if asked and needs_rows:
         flag = flag_of(min(asked))
         return Proposal(problem=f"{flag} needs a sample of this model's data: add --like FILE")

@@ -430,6 +430,11 @@ def extended(tasks: Sequence[Task], additions: Additions, usual: Mapping[str, fl
     return [task if is_protected else _derived(task, needs) for task in tasks]
 
 
+def with_history(task: Task, half_life_s: float) -> Task:
+    """With running means, unless its options exclude them. Raises ConfigError."""
+    return _derived(task, Needs(history_s=half_life_s))
+
+
 def _derived(task: Task, needs: Needs) -> Task:
     former = task.former
     if task.is_fixed or former is None:

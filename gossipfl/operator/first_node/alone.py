@@ -152,6 +152,8 @@ class Definer:
             return True
         if is_private:
             return await self._define_privately(device, tasks)
+        if tasks == former and await growth.add_history():
+            return False
         has_results = newest is None and await run_in_thread(offering.has_results)
         if has_results or not (has_definer and has_example(self._config)):
             await self._define_from_outline(device, offering, tasks, growth.classes())

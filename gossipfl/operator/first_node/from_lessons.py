@@ -156,6 +156,8 @@ class LessonModels:
         self._note(task, count)
         if isinstance(present, Manifest) and not definitions.is_alone:
             fresh = _with_wider_targets(present, fresh)
+        if isinstance(present, Manifest) and fresh.schema.can_have_history:
+            fresh = evolve(fresh, schema=fresh.schema.with_history(present.schema.history_s))
         return evolve(task, manifest=fresh)
 
     def _may_renew(self, task: Task) -> bool:
