@@ -89,7 +89,7 @@ def find_ratio(manifest: Manifest, half_life_s: float, rows: Dataset) -> float |
     if len(rows) < ROWS_MIN or not np.ptp(truth, axis=0).any():
         return None
     plain = schema.with_history(0.0)
-    present = rows.with_features(np.ascontiguousarray(rows.present), plain.names)
+    present = rows.without_history()
     errors = _later_errors(manifest, schema, rows), _later_errors(manifest, plain, present)
     # In one stretch, the machine can do what it has never done before. That says little.
     ratio = float(np.sqrt(np.median(np.divide(*errors))))

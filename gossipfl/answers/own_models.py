@@ -90,6 +90,7 @@ def recipe_of(manifest: Manifest, newest: int = 0) -> Recipe:
         has_noised_summaries=manifest.promises_privacy and manifest.shares_summaries,
         first_scale=manifest.first_scale,
         newest=newest,
+        history=schema.history_width,
         start=None if manifest.start is None else manifest.initial_model(),
     )
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 import msgpack
-from attrs import Factory, evolve, frozen
+from attrs import Factory, frozen
 from nacl.exceptions import CryptoError
 from nacl.public import PrivateKey, PublicKey, SealedBox
 
@@ -79,8 +79,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
     try:
         packed = SealedBox(PrivateKey(key.secret)).decrypt(sealed)
         classes, offer, lacking, texts, ranges, *later = msgpack.unpackb(packed, use_list=False)
-        history = next(iter(later), None)
-        _check_ratios({} if history is None else history)
+        history = _read_ratios(*later)
         _check_words(classes)
         _check_words(texts)
         _check_names(lacking, NAME_MAX)
@@ -88,16 +87,23 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
         columns = decode_offer(offer).columns[:NAMES_MAX]
     except CryptoError, ValueError, TypeError, msgpack.UnpackException:
         raise RemoteProtocolError("sent a malformed list of classes and columns") from None
-    asked = Additions(classes=classes, columns=columns, lacking=lacking, texts=texts, ranges=ranges)
-    return evolve(asked, history=history)
+    return Additions(
+        classes=classes,
+        columns=columns,
+        lacking=lacking,
+        texts=texts,
+        ranges=ranges,
+        history=history,
+    )
 
 
-def _check_ratios(ratios: object) -> None:
+def _read_ratios(ratios: object = None, *_: object) -> Ratios | None:
     if not isinstance(ratios, dict):
-        raise TypeError
+        return None
     for half_life_s, ratio in ratios.values():
         if not (STEP_MIN_S <= half_life_s <= STEP_MAX_S and 0 <= ratio <= END_MAX):
             raise ValueError
+    return ratios
 
 
 def _check_words(by_column: object) -> None:

@@ -109,6 +109,12 @@ class Dataset:
         """A view of the features without those from history, which depend on other rows."""
         return self.features[:, : self.features.shape[1] - self.history_width]
 
+    def without_history(self) -> Dataset:
+        """The same rows with only the `present` features."""
+        if not self.history_width:
+            return self
+        return self.with_features(self.present.copy(), self.columns[: -self.history_width])
+
     @property
     def class_indices(self) -> IndexArray:
         """i64[n]: the targets. Only for a classification, which is not checked."""

@@ -48,7 +48,7 @@ def find_copies(readings: Float32Array, targets: Float64Array) -> Mask:
 
 def find_copied_rows(rows: Dataset) -> Mask:
     """The same for labelled examples."""
-    return find_copies(rows.features, rows.targets.reshape(len(rows), -1).astype(np.float64))
+    return find_copies(rows.present, rows.targets.reshape(len(rows), -1).astype(np.float64))
 
 
 def _chances(rows: Float32Array | Float64Array, counts: IndexArray) -> Float64Array:

@@ -49,7 +49,7 @@ class DriftWatch:
         self._rng = rng
         self._first = _sample(first, SKETCH_ROWS, rng)
         self._newest: Dataset | None = None
-        width = first.features.shape[1]
+        width = first.present.shape[1]
         count = min(width, FEATURES_MAX)
         self._chosen = np.linspace(0, width - 1, count).astype(np.intp)
 

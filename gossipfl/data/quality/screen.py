@@ -1,4 +1,7 @@
-"""Takes the rows of one machine through all checks, for nodes and for commands."""
+"""Takes the rows of one machine through all checks, for nodes and for commands.
+
+The checks get no inputs from history. Those would repeat a faulty reading in the rows after it.
+"""
 
 from collections.abc import Sequence
 
@@ -81,8 +84,8 @@ class Screened:
         assert finding.are_codes is not None
         rows = self.rows
         targets = rows.targets.copy()
-        targets[marked] = finding.limited(rows.take(np.flatnonzero(marked)))
-        codes = marked & finding.are_codes(rows)
+        targets[marked] = finding.limited(rows.take(np.flatnonzero(marked)).without_history())
+        codes = marked & finding.are_codes(rows.without_history())
         return evolve(
             self,
             rows=evolve(rows, targets=targets),
@@ -116,7 +119,7 @@ class Screen:
         findings = []
         for check in self._checks:
             is_whole = not screened.skipped.any()
-            for finding in check.look(screened.usable, new if is_whole else None):
+            for finding in check.look(screened.usable.without_history(), new if is_whole else None):
                 assert finding.rows is not None
                 screened = screened.after(finding, finding.rows)
                 findings.append(finding)
@@ -134,7 +137,8 @@ class Screen:
             if are_checked and finding.rows is not None:
                 screened = screened.after(finding, finding.rows)
             elif finding.among is not None and not screened.skipped.all():
-                screened = screened.after(finding, finding.among(screened.usable))
+                flags = finding.among(screened.usable.without_history())
+                screened = screened.after(finding, flags)
         return screened
 
 

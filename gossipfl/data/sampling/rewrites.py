@@ -94,7 +94,7 @@ def _undated_changes(
 
 
 def _begins_alike(first: Dataset, present: Dataset) -> bool:
-    pairs = (first.features, present.features), (_targets(first), _targets(present))
+    pairs = (first.present, present.present), (_targets(first), _targets(present))
     return any(
         len(np.unique(before, axis=0)) > COMPARED_ROWS // 2
         and np.array_equal(before, now[:COMPARED_ROWS])

@@ -53,7 +53,7 @@ class CopiedRows:
         if not parts:
             return np.zeros(0)
         own_keys = [
-            lesson_keys(rows.features, rows.targets.reshape(len(rows), -1))[places]
+            lesson_keys(rows.present, rows.targets.reshape(len(rows), -1))[places]
             for rows, places in parts
         ]
         keys = np.sort(np.concatenate(own_keys))

@@ -152,7 +152,7 @@ class Screening:
         """Those rows of a machine that are not from before a change of a unit."""
         for finding in self._machines[name].findings:
             if rows is not None and finding.cause is Cause.FORMER_UNIT and finding.among:
-                return Screened.of(rows).after(finding, finding.among(rows)).sound
+                return Screened.of(rows).after(finding, finding.among(rows.without_history())).sound
         return rows
 
     def compare(self) -> None:
@@ -284,7 +284,7 @@ class Screening:
         nonsense = self._machines[name].screen.labels.nonsense
         if len(rows) < WILD_MIN or not rows.is_labelled:
             return False
-        return nonsense.is_broken or nonsense.has_wrong_stretch(rows)
+        return nonsense.is_broken or nonsense.has_wrong_stretch(rows.without_history())
 
     def find_left_out(self, name: str, rows: Dataset) -> dict[float, str]:
         """The moments of those of these new rows that teach nothing, each with the reason."""

@@ -255,7 +255,7 @@ def _correct_sensor(
     places, _ = history.sample()
     sample = history.take(places)
     is_old = history.is_old[places]
-    offset = find_offset(sample, is_old, recipe.readings(own.spec.inputs))
+    offset = find_offset(sample, is_old, recipe.readings(own.spec.inputs) - recipe.history)
     if offset is None:
         return None
     old = sample.take(np.flatnonzero(is_old))

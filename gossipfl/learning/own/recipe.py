@@ -23,6 +23,7 @@ class Recipe:
     is_private: whether the shared model learns with the noise of differential privacy.
     has_noised_summaries: whether the rehearsed rows are drawn from such.
     newest: number of rows at the end to prefer, as the `Trainer` does.
+    history: number of the last columns that are no readings; see `Schema.history_width`.
     start: f32[d], the trained model with which the cluster began, if any. A device alone would have
         it too, so it takes the place of the random weights.
     """
@@ -37,6 +38,7 @@ class Recipe:
     is_private: bool = False
     has_noised_summaries: bool = False
     newest: int = 0
+    history: int = 0
     start: Vector | None = attrs.field(default=None, eq=False)
 
     @property

@@ -74,10 +74,12 @@ def hide_scales(
         manifest = task.manifest
         if isinstance(manifest, Manifest) and can_hide(manifest) and manifest not in published:
             assert not manifest.privacy
-            rows = read_rows(_with_blanks(manifest.schema))
-            for name, (mean, deviation) in _measure(manifest.schema, rows, scales).items():
+            schema = manifest.schema.with_history(0.0)
+            rows = read_rows(_with_blanks(schema))
+            for name, (mean, deviation) in _measure(schema, rows, scales).items():
                 scales[name] = mean, widening * deviation
-            manifest = evolve(manifest, schema=with_noised_scales(manifest.schema, scales))
+            schema = with_noised_scales(schema, scales).with_history(manifest.schema.history_s)
+            manifest = evolve(manifest, schema=schema)
         hidden.append(evolve(task, manifest=manifest))
     return hidden
 
