@@ -138,7 +138,7 @@ def corrected(former: Options, given: Options) -> dict[str, Any]:
     if given.keys() & {"target", *SELECTORS} and not is_same:
         kept = {"target"} if given.keys() & SELECTORS.keys() - DEFAULT_TASK.keys() else set()
         found = {key: each for key, each in found.items() if key not in OF_TASK - kept}
-    if given.get("privacy") and found.get(HISTORY):
+    if found.get(HISTORY) and given.keys() & {"privacy", "window", "horizon", *SELECTORS}:
         del found[HISTORY]
     if given.keys() & _LAYERS:
         found = {key: each for key, each in found.items() if key not in _LAYERS}

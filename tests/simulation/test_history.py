@@ -7,12 +7,16 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.cli.cluster_define import _read_example
+from gossipfl.data.transforms.history import KNOWN
+from gossipfl.monitoring.own_page import read_profile
 from gossipfl.operator.definitions import task_list
 from gossipfl.operator.definitions.chips import note_chips
 from gossipfl.operator.viewer.proposals import plan_for
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted, Machine
 from tests.simulation.test_growing import all_run, requests
+from tests.simulation.test_lessons import ask, only_calls, teach
 
 STEP_S = 10
 COMMAND = "`gossipfl cluster define --history`"
@@ -62,10 +66,10 @@ def has_history(machine: Machine) -> bool:
     return manifest is not None and manifest.schema.history_s > 0
 
 
-def define(cluster: Drafted, offers=None, **given) -> tuple[str, ...]:
+def define(cluster: Drafted, **given) -> tuple[str, ...]:
     operator = cluster.operator
     tasks = task_list.revised(task_list.tasks_of(operator), given)
-    plan = plan_for(operator, offers or {}, [], tasks)
+    plan = plan_for(operator, _read_example(cluster.folder / "a.csv", ["heat"]), [], tasks)
     assert not plan.proposal.problem
     task_list.define(operator, plan.tasks)
     return plan.news
@@ -81,6 +85,7 @@ async def test_a_first_node_gets_history_and_keeps_its_model(cluster, autojump_c
         assert a.agent.model.rounds >= rounds
         await trio.sleep(60)
         status = a.status()
+        assert (await read_profile(a.agent.jobs[0].answering)).column == "power"
     assert a.found("definition.made")[-1]["changes"] == "adds running means of the last 8 minutes"
     assert status["error"] < 1.5
     assert not status["history"]
@@ -186,3 +191,134 @@ async def test_a_further_column_gets_its_own_means(cluster, autojump_clock):
     assert [*schema.history_places] == ["power", "air", "fan"]
     assert not any(schema.knots[schema.present_width :])
     assert not b.found("data.warning")
+
+
+def as_lessons(rows: np.ndarray, *, are_timed: bool = True) -> list[dict]:
+    return [
+        {"readings": {"power": power, "air": air}, "value": heat}
+        | ({"time": time_s} if are_timed else {})
+        for time_s, power, air, heat in rows.tolist()
+    ]
+
+
+def check_health(machine: Machine, error_max: float = 1.5) -> None:
+    status = machine.status()
+    assert status["error"] < error_max
+    assert not status["problems"]
+    events = [each for each in machine.events if each["event"] != "definition.made"]
+    assert not [each for each in events if "its mean" in str(each) or KNOWN in str(each)]
+    assert "its mean" not in str(status)
+    assert KNOWN not in str(status)
+
+
+async def test_timed_lessons_get_history_and_keep_it(cluster, autojump_clock):
+    a = cluster.found_by("a", target="heat", **only_calls(cluster, "a"))
+    rows = make_rows("a", 1200)
+    async with cluster.open():
+        for part in np.split(rows[:1100], 11):
+            await teach(a, as_lessons(part))
+            await trio.sleep(15)
+        assert has_history(a)
+        await trio.sleep(30)
+        for question in as_lessons(rows[1100:1150]):
+            await ask(a, question["readings"], time=question["time"])
+        await cluster.stop(a)
+        cluster.start(a)
+        await trio.sleep(5)
+        later = [await ask(a, x["readings"], time=x["time"]) for x in as_lessons(rows[1150:])]
+        check_health(a, 3)
+    errors = np.array([each["value"] for each in later]) - rows[1150:, -1]
+    assert np.abs(errors[:5]).max() < 2.5
+    assert errors.std() < 1.5
+    assert sum("running means" in (x["changes"] or "") for x in a.found("definition.made")) == 1
+
+
+async def test_the_moments_of_calls_give_no_history(cluster, autojump_clock):
+    a = cluster.found_by("a", target="heat", **only_calls(cluster, "a"))
+    async with cluster.open():
+        for part in np.split(make_rows("a", 400), 4):
+            await teach(a, as_lessons(part, are_timed=False))
+            await trio.sleep(15)
+    assert not a.found("history.tested")
+
+
+async def test_late_results_teach_with_history(cluster, autojump_clock, tmp_path):
+    rows = make_rows("a", 900)
+    a = cluster.found_by("a", data=write(tmp_path / "a.csv", rows[:600]), target="heat")
+    async with cluster.open():
+        await until(lambda: has_history(a), within_s=40)
+        write(tmp_path / "a.csv", rows[600:], label_every=1000)
+        await trio.sleep(60)
+        await teach(a, [{"time": x[0], "value": x[-1]} for x in rows[601:].tolist()])
+        await trio.sleep(60)
+        check_health(a)
+
+
+async def test_machines_have_their_own_history(cluster, autojump_clock, tmp_path):
+    data = [write(tmp_path / f"{x}.csv", make_rows(x, 600)) for x in ("left", "right")]
+    a = cluster.found_by("a", data=data, target="heat")
+    async with cluster.open():
+        await until(lambda: has_history(a), within_s=40)
+        await trio.sleep(60)
+        check_health(a)
+
+
+async def test_a_local_column_outlasts_the_switches_of_history(cluster, autojump_clock):
+    a, b = add(cluster, "a"), add(cluster, "b", more="fan")
+    task_list.define(cluster.operator, task_list.tasks_of(cluster.operator), grows=False)
+    async with cluster.open():
+        for wanted in (True, False, True):
+            await trio.sleep(70)
+            assert "fan" in b.agent.jobs[0].answering.fixed.base.manifest.schema.row_columns
+            define(cluster, history=wanted)
+            await until(lambda wanted=wanted: has_history(b) == wanted, within_s=60)
+            assert "value" in await ask(b, {"power": 3, "air": 20, "fan": 5})
+        await trio.sleep(70)
+        assert "fan" in b.agent.jobs[0].answering.fixed.base.manifest.schema.history_places
+        check_health(a)
+        check_health(b)
+
+
+async def test_a_change_of_unit_is_found_as_without_history(cluster, autojump_clock, tmp_path):
+    rows = make_rows("a", 1000)
+    rows[600:, 1] *= 1000
+    a = cluster.found_by("a", data=write(tmp_path / "a.csv", rows[:600]), target="heat")
+    async with cluster.open():
+        await until(lambda: has_history(a), within_s=40)
+        write(tmp_path / "a.csv", rows[600:])
+        await until(lambda: a.found("data.doubtful"), within_s=120)
+    assert [each["column"] for each in a.found("data.doubtful")] == ["power"]
+
+
+async def test_a_drift_names_the_sensor(cluster, autojump_clock, tmp_path):
+    rows = make_rows("a", 1000)
+    rows[600:, 2] += np.linspace(0, 0.5, 400)
+    a = cluster.found_by("a", data=write(tmp_path / "a.csv", rows[:600]), target="heat")
+    async with cluster.open():
+        await until(lambda: has_history(a), within_s=40)
+        write(tmp_path / "a.csv", rows[600::4])
+        await trio.sleep(90)
+        assert a.status()["drift_feature"] in ("power", "air")
+
+
+async def test_groups_learn_with_history(cluster, autojump_clock, tmp_path):
+    data = write(tmp_path / "a.csv", make_rows("a", 600))
+    a = cluster.found_by("a", data=data, target="heat", secure_aggregation=True)
+    add(cluster, "b")
+    add(cluster, "c")
+    define(cluster, history=True)
+    async with cluster.open():
+        await until(lambda: a.agent.report_status().job.group.sums > 20, within_s=400)
+        assert has_history(a)
+        check_health(a)
+
+
+async def test_privacy_takes_history_from_running_nodes(cluster, autojump_clock, tmp_path):
+    a = add(cluster, "a")
+    async with cluster.open():
+        await until(lambda: has_history(a), within_s=40)
+        news = define(cluster, privacy="epsilon=3")
+        await until(lambda: a.agent.context.agreement.promises_privacy, within_s=60)
+        await trio.sleep(60)
+        assert not has_history(a)
+    assert "drops the running means" in news

@@ -78,7 +78,7 @@ def _find_times(own: TrainingRows, rows: Dataset) -> Float64Array:
 
 def _read_log(source: Folder | None, scale: Scale | None) -> Recent | None:
     """Its newest rows, also those without a label. Raises DataError."""
-    if not isinstance(source, Source) or source.newest_s is None:
+    if not (isinstance(source, Source) and source.has_log and source.newest_s):
         return None
     # The machine's own source serves other threads.
     reader = Source(source.recording, source.schema, source.format)
