@@ -14,7 +14,7 @@ from attrs import evolve
 from gossipfl.adapters.context import NodeContext, RunConfig
 from gossipfl.adapters.first_arrays import model_arrays, named_arrays, numbered
 from gossipfl.adapters.learner import ClientModel, ForeignLearner, ForeignModel, Trained, guarded
-from gossipfl.adapters.loading import load, make
+from gossipfl.adapters.loading import load, make, preload_for_workers
 from gossipfl.adapters.metrics import count, evaluation, loss_in
 from gossipfl.adapters.project import find_masking, find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
@@ -100,6 +100,7 @@ def make_learner(manifest: ForeignManifest, source: str, context: NodeContext) -
 
     Raises ConfigError or TrainingFailed if the app does not fit the agreement.
     """
+    preload_for_workers(source)
     context = with_project_settings(source, context)
     found = load(source)
 
@@ -197,6 +198,7 @@ def find_named(
 
     Raises ConfigError or TrainingFailed.
     """
+    preload_for_workers(source)
     context = with_project_settings(source, context)
     if arrays is not None:
         named = guarded("making of arrays", named_arrays, make(load(arrays), context))

@@ -12,15 +12,16 @@ from gossipfl.jobs.predictions import Predictions
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.status_socket import Answer
 
-# A prime number, so that the sample meets all rows and columns of the arrays.
-STRIDE: Final = 1009
+# Prime numbers, so that a sample meets all rows and columns of the arrays.
+STRIDES: Final = (1, 11, 101, 1009)
+SAMPLE_MAX: Final = 20_000
 
 
 def report_sample(model: NodeModel) -> Answer:
-    """The answer for a long vector. Distances between samples estimate those between models."""
-    sample = model.mixer.replica.parameters[::STRIDE] * STRIDE**0.5
-    advice = "the model is too large for an answer: use `gossipfl export`"
-    return {"no_model": advice, "sample": encode_vector(sample)}
+    """Some parameters, or all of a small model. Their distances estimate those between models."""
+    parameters = model.mixer.replica.parameters
+    stride = next((x for x in STRIDES if len(parameters) <= x * SAMPLE_MAX), STRIDES[-1])
+    return {"sample": encode_vector(parameters[::stride] * stride**0.5)}
 
 
 def report_model(

@@ -174,6 +174,7 @@ class Agent:
             **SensorAnswers(self.machines).queries(),
             **self.parts.status.queries(["status"], lambda _: {"status": self.status}),
             "model": self.report_model,
+            "sample": lambda: report_sample(self.model),
             "save": self._save,
             "normal": self._accept,
             "rounds": self._answer_rounds,
@@ -265,7 +266,7 @@ class Agent:
         if not (task or self.context.job.has_model or self.jobs[0].answering.fixed):
             return {"no_model": self._why_no_model()}
         if self.context.agreement.has_long_vector:
-            return report_sample(self.model)
+            return {"no_model": "the model is too large for an answer: use `gossipfl export`"}
         for job in self.jobs:
             if job.context.task == task:
                 try:

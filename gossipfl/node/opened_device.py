@@ -442,8 +442,8 @@ class OpenedDevice:
         """Prepare the memory for a job. Returns the settings with its share of the rows."""
         if self.has_several:
             return_medium_blocks()
-        elif agreement.parameters > PARAMETERS_ADVISED and not agreement.has_long_vector:
-            # The arrays of a large app would be mapped anew in each round.
+        elif agreement.parameters > PARAMETERS_ADVISED and isinstance(agreement, Manifest):
+            # The arrays of an app would be mapped anew in each round, or even in each step.
             return_large_blocks()
         tasks = 1 + len(self.definitions.further)
         if tasks == 1:

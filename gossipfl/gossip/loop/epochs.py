@@ -36,6 +36,7 @@ from gossipfl.learning.learner import Evaluation
 from gossipfl.protocol.compression.scales import SCALE_MAX
 from gossipfl.protocol.gossip.epochs import EXCHANGES_MAX, EpochReplica
 from gossipfl.runtime.context import Context
+from gossipfl.runtime.flags import until_set
 
 # Pauses vary by this share. With more, some nodes would make several epochs in one of another.
 PAUSE_SPREAD: Final = 0.25
@@ -156,13 +157,17 @@ class EpochRounds(Rounds):
         self._former_middle_s = middle_s
         # If all nodes waited in vain for equally long, they would stay apart.
         looks = LOOKS if self._is_in_step else self._rng.integers(1, LOOKS + 1)
-        for _ in range(looks):
-            training = (peer for peer in self._candidates() if not (peer.follows or peer.rests))
-            ends_s = (peer.requested_s or peer.since_s for peer in training)
-            self._is_in_step = not any(former_s <= end_s < middle_s for end_s in ends_s)
-            if self._is_in_step:
-                return
-            await trio.sleep(epoch_s / 2 / LOOKS)
+        look_s = epoch_s / 2 / LOOKS
+        with trio.move_on_after(int(looks) * look_s) as waiting:
+            while any(former_s <= end_s < middle_s for end_s in self._epoch_ends_s()):
+                with until_set(self._progress.prompted):  # as by a neighbour's request
+                    await trio.sleep(look_s)
+        self._is_in_step = not waiting.cancelled_caught
+
+    def _epoch_ends_s(self) -> list[float]:
+        """When each neighbour that trains has sent its latest epoch."""
+        training = (peer for peer in self._candidates() if not (peer.follows or peer.rests))
+        return [peer.requested_s or peer.since_s for peer in training]
 
     def _choose_neighbours(self) -> list[Neighbour]:
         """Ready ones, by default in random order. Those that only follow then come last."""

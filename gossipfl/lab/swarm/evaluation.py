@@ -28,7 +28,8 @@ from gossipfl.runtime.status_socket import read_answer
 class View:
     """The state of one node.
 
-    average, parameters: its models, float32[d]. scale: of its inputs.
+    average, parameters: its models, float32[d], or a sample of an app's parameters.
+    scale: of its inputs.
     """
 
     status: NodeStatus
@@ -38,8 +39,8 @@ class View:
 
 
 def view_of(status: dict[str, Any], model: dict[str, Any]) -> View:
-    """A view from a node's responses to `status` and `model`."""
-    if "sample" in model:  # of a long vector
+    """A view from a node's responses to `status`, and to `model` or `sample`."""
+    if "sample" in model:
         sample = decode_vector(model["sample"])
         return View(read_answer(NodeStatus, status), sample, sample, None)
     scale = None

@@ -243,9 +243,11 @@ class Swarm:
 
     async def view(self, member: Member) -> View | None:
         """The state of one node; None if a fault has stopped it meanwhile."""
+        # Only its nodes can evaluate an app. To encode its whole model would delay their rounds.
+        query = "sample" if isinstance(self.manifest, ForeignManifest) else "model"
         try:
             status = await member.ask("status")
-            model = await member.ask("model")
+            model = await member.ask(query)
         except StateError:
             if member.can_answer:
                 raise member.died() from None
