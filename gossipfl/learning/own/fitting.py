@@ -44,6 +44,7 @@ from gossipfl.learning.own.tied import Tied, misleads, prefer_used
 from gossipfl.learning.own.unmet.credible import explains, is_credible
 from gossipfl.learning.own.unmet.keeping import NOWHERE, Elsewhere, is_taught, keep_unmet
 from gossipfl.learning.own.unmet.rare import find_rare, keep_rare, raise_small_classes
+from gossipfl.learning.own.unmet.start_up import without_start_up
 from gossipfl.learning.trainer.model_rows import ModelRows
 
 # The logit with which a correction votes for a class of which it is sure.
@@ -229,6 +230,9 @@ class _Fit:
             candidate = Candidate(own, validated, trust=1.0 if is_lone else self._shared_trust)
             own, validated = self._refit_small(candidate, drawn)
         self._record(validated.astype(np.float32))
+        if drawn and self._recipe.history and self._has_values and self._has_base:
+            rows = len(self._history)
+            return without_start_up(own, self._shared, self.sample, drawn, self._recipe, rows)
         return self._with_rare(own, lone) if self._has_base and has_classes else own
 
     @cached_property
