@@ -10,11 +10,18 @@ import trio
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import make_learner
 from gossipfl.adapters.spec import AppSpec
+from gossipfl.cluster.arrays import ArraySpec
+from gossipfl.cluster.groups import terms_of
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.errors import ConfigError, TrainingFailed
+from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX
+from gossipfl.operator.directory import Operator
+from gossipfl.operator.invitations.terms import read_terms
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.groups.masks import Masks
 from gossipfl.protocol.groups.seat import Seat
+from gossipfl.protocol.wire.groups import GroupBegin
+from gossipfl.protocol.wire.messages import encode, frame_max
 from gossipfl.tasks.spec import ClusterSpec
 from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.grouped import form_groups, group_of, more_sums, waits_for
@@ -190,6 +197,19 @@ def test_the_signed_agreement_has_the_protection_and_the_statistics():
     assert secure.parameters > plain.parameters
     assert b"summed" not in plain.body
     assert b"secure" not in plain.body
+
+
+def test_an_invitation_says_that_the_groups_form_by_themselves(tmp_path):
+    assert read_terms(Operator.create(tmp_path / "cluster", manifest_of())).forms_groups
+
+
+def test_the_largest_model_fits_into_the_calls():
+    spec = ArraySpec(name="w", shape=(APP_PARAMETERS_MAX,))
+    manifest = attrs.evolve(manifest_of(), arrays=(spec,), start=None)
+    terms = terms_of(manifest)
+    call = GroupBegin(model=terms.encode_model(terms.initial + 1))
+    assert len(encode(call)) <= frame_max(manifest.parameters)
+    assert np.allclose(terms.decode_model(call.model), 1)
 
 
 def test_no_vector_gives_a_negative_variance():

@@ -31,17 +31,17 @@ def print_agreement(agreement: Agreement) -> None:
         click.echo(describe_layers(agreement))
     elif isinstance(agreement, ForeignManifest):
         _print_arrays(agreement)
-    if isinstance(agreement, ForeignManifest) and agreement.is_large:
+    is_large = isinstance(agreement, ForeignManifest) and agreement.is_large
+    if isinstance(agreement, ForeignManifest) and is_large:
         _print_large(agreement)
-        return
-    if agreement.start is not None:
+    elif agreement.start is not None:
         size = len(agreement.start.content)
         click.echo(f"starts with a trained model, which adds {size:,} bytes to each join file")
     if privacy := agreement.protection.privacy:
         click.echo(f"privacy: {privacy.describe()}")
     if agreement.has_groups:
         click.echo("secure aggregation: devices send only masked parts of their group's sum")
-    if agreement.parameters > PARAMETERS_ADVISED:
+    if agreement.parameters > PARAMETERS_ADVISED and not is_large:
         click.echo(_costs(agreement))
 
 

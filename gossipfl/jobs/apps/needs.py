@@ -15,6 +15,8 @@ from gossipfl.runtime.state.home import Home
 # link.
 NODE_BYTES: Final = 90_000_000
 VECTORS: Final = 13
+# More with secure aggregation, for the sessions of a host and of its seat.
+GROUP_VECTORS: Final = 6
 # The newest, the averaged and the best model, in the database and in its write-ahead log.
 STORED_VECTORS: Final = 6
 
@@ -38,7 +40,8 @@ def needs_of(manifest: ForeignManifest) -> Needs:
     vector = BYTES_PER_PARAMETER * manifest.parameters
     beside = manifest.layout.bytes - vector  # the app gets them, and returns them
     weights = manifest.layout.bytes if manifest.pieces else 0
-    memory = NODE_BYTES + VECTORS * vector + 2 * beside
+    vectors = VECTORS + (GROUP_VECTORS if manifest.has_groups else 0)
+    memory = NODE_BYTES + vectors * vector + 2 * beside
     return Needs(memory, vector, weights + STORED_VECTORS * vector)
 
 

@@ -22,10 +22,10 @@ class Terms:
 def read_terms(operator: Operator) -> Terms:
     if not operator.manifest.has_groups:
         return Terms(source_option(operator), has_groups=False)
-    from gossipfl.cluster.manifest import Manifest
+    from gossipfl.cluster.draft import Draft
     from gossipfl.operator.releases.grouping import forms_by_itself
 
-    forms_groups = isinstance(operator.manifest, Manifest) and forms_by_itself(operator)
+    forms_groups = not isinstance(operator.manifest, Draft) and forms_by_itself(operator)
     return Terms(source_option(operator), has_groups=True, forms_groups=forms_groups)
 
 
