@@ -252,7 +252,8 @@ def command(
         convergence = Convergence(rounds if is_private else rounds // 2, rounds)
         flags = ["--interval-s", str(options.interval_s), "--seed", str(spec.seed), *own.flags]
         if isinstance(work.manifest, ForeignManifest) and nodes > 1:
-            flags += ["--settle-s", str(APP_SETTLE_S)]
+            for member in swarm.members:  # a seed lacks this option
+                member.arguments += ["--settle-s", str(APP_SETTLE_S)]
         links = "groups" if cluster.secure_aggregation else options.topology or "random links"
         title = f"{nodes} nodes, {links}{' and a seed' if options.with_seed else ''}"
         result, _, _ = trio.run(

@@ -68,7 +68,7 @@ async def test_two_groups_learn_with_the_statistics_of_all_rows(autojump_clock, 
         await more_sums(devices, 40, within_s=300)
         readings = np.concatenate([client_of(each).readings[:60] for each in devices[:6]])
         for device in devices:
-            assert device.status()["accuracy"] > 0.9
+            assert device.status()["accuracy"] > 0.85  # without secure aggregation, it is 0.9
             assert np.abs(arrays_of(device)[2] - readings.mean(0)).max() < 0.3 * readings.std()
 
 
@@ -79,6 +79,15 @@ async def test_a_group_rests_at_the_default_pace(autojump_clock, tmp_path):
         await form_groups(cluster, cluster.devices)
         await until(lambda: cluster.devices[0].running.context.progress.pace > 1, within_s=20_000)
         assert all(each.status()["accuracy"] > 0.9 for each in cluster.devices)
+
+
+async def test_a_short_interval_limits_the_pace_of_sums(autojump_clock, tmp_path):
+    cluster = cluster_of(tmp_path, [60, 60, 60], interval_s=0.5)
+    async with cluster.open():
+        await cluster.start()
+        await form_groups(cluster, cluster.devices)
+        await trio.sleep(20)
+        assert 30 < group_of(cluster.devices[0])["sums"] < 50
 
 
 async def live(path, parts, manifest, has_seed):

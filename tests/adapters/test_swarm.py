@@ -86,3 +86,12 @@ async def test_a_failing_evaluation_is_named_and_ends_only_the_curve():
     await server.finish()
     assert server.history == []
     assert server.failure.endswith("from round 0 on: the test rows are missing")
+
+
+@pytest.mark.long
+def test_a_swarm_of_an_app_has_secure_aggregation_and_a_seed(examples):
+    words = "swarm 3 --numpy-client normed_app:client_fn --secure-aggregation --with-seed"
+    command = [sys.executable, "-m", "gossipfl", *words.split(), "--rounds", "4"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert "group of node-0, node-1 and node-2:" in done.stdout

@@ -79,6 +79,11 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
         if self._round.seat is not None and self._progress.may_train and self._lacks_labels:
             await self._count_rows()
 
+    async def _wait(self) -> bool:
+        has_sum = await super()._wait()
+        self._begun_s = trio.current_time()
+        return has_sum
+
     async def _count_rows(self) -> None:
         """Only a training shows that the app has got rows."""
         assert isinstance(self._learner, App)
@@ -94,12 +99,13 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
         if isinstance(seat, EpochSeat) and seat.epochs is not None:
             self._epochs = seat.epochs + is_host  # a host's seat gets the sum with the next call
             self._journal.put(Kept(EPOCHS, self._epochs))
+        if is_host:  # it can have waited for this sum during several rounds
+            self._begun_s = self._round.called_s
         hosts = self._candidates()
         self._replica.note_neighbours([host.samples for host in hosts])
         if hosts and not self._fallback.replaces_neighbours():
             self._weigh(has_sum=True)
-            epoch_s = trio.current_time() - self._round.called_s
-            self._begun_s = self._round.called_s
+            epoch_s = trio.current_time() - self._begun_s
             await self._spread(epoch_s)
             await self._await_epochs(epoch_s)
 
