@@ -14,7 +14,7 @@ from attrs import evolve
 from gossipfl.adapters.context import NodeContext, RunConfig
 from gossipfl.adapters.first_arrays import model_arrays, named_arrays, numbered
 from gossipfl.adapters.learner import ClientModel, ForeignLearner, ForeignModel, Trained, guarded
-from gossipfl.adapters.loading import load, make, preload_for_workers
+from gossipfl.adapters.loading import load, make
 from gossipfl.adapters.metrics import count, evaluation, loss_in
 from gossipfl.adapters.project import find_masking, find_project, with_project_settings
 from gossipfl.adapters.running_statistics import name_statistics
@@ -23,6 +23,7 @@ from gossipfl.adapters.torch import ModuleModel
 from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.common.signatures import signature_of
+from gossipfl.common.systems.processes import preload_for_workers
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.learner import NOT_JUDGED, Evaluation
 

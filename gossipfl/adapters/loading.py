@@ -2,11 +2,8 @@
 
 import importlib
 import inspect
-import multiprocessing
-import os
 import sys
 from collections.abc import Callable
-from functools import cache
 from typing import Any, Final
 
 from gossipfl.adapters.context import MissingSetting, NodeContext
@@ -16,7 +13,6 @@ from gossipfl.errors import ConfigError
 
 ANY_NUMBER: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 CONTEXTS: Final = frozenset(("context", "ctx", "cid"))
-APP_VARIABLE: Final = "GOSSIPFL_WORKER_MODULE"
 
 
 def load(spec: str) -> Any:
@@ -34,18 +30,6 @@ def load(spec: str) -> Any:
             raise ConfigError(f"{module_name} has no {path!r:.80}")
         found = getattr(found, name)
     return found
-
-
-@cache  # a second call would replace a list that the app has set itself
-def preload_for_workers(spec: str) -> None:
-    """Let the app's worker processes, such as those of a DataLoader, start with its module loaded.
-
-    They come from a fork server, which by default imports only `__main__`. So each worker would
-    import the app's framework again, in each round. Call this before any code of the app.
-    """
-    if "forkserver" in multiprocessing.get_all_start_methods():
-        os.environ[APP_VARIABLE] = spec.partition(":")[0]
-        multiprocessing.set_forkserver_preload(["__main__", f"{__package__}.fork_server"])
 
 
 def add_current_directory() -> None:

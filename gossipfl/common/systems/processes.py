@@ -8,6 +8,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -30,6 +31,7 @@ FILES_MAX: Final = 65_536
 # A worker's pipe closes just before the worker ends.
 EXIT_WAIT_S: Final = 5.0
 FIRST_COMMAND: Final = Path("/proc/1/cmdline")
+APP_VARIABLE: Final = "GOSSIPFL_WORKER_MODULE"
 
 
 def command_of_init() -> list[str]:
@@ -147,3 +149,19 @@ def file_limit() -> float:
         return math.inf
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return math.inf if limit == resource.RLIM_INFINITY else limit
+
+
+@cache  # a second call would replace a list that the app has set itself
+def preload_for_workers(app: str) -> None:
+    """Let the worker processes of an app, such as a DataLoader's, start with its module loaded.
+
+    They come from a fork server, which by default imports only `__main__`. So each worker would
+    import the app's framework again, in each round. Call this before any code of the app.
+
+    app: "package.module:name".
+    """
+    import multiprocessing
+
+    if "forkserver" in multiprocessing.get_all_start_methods():
+        os.environ[APP_VARIABLE] = app.partition(":")[0]
+        multiprocessing.set_forkserver_preload(["__main__", f"{__package__}.fork_server"])

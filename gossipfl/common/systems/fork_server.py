@@ -1,10 +1,10 @@
-"""Imports the app in the fork server of `multiprocessing`, see `loading.preload_for_workers`."""
+"""Imports an app in the fork server of `multiprocessing`, see `processes.preload_for_workers`."""
 
 import importlib
 import os
 from contextlib import suppress
 
-from gossipfl.adapters.loading import APP_VARIABLE
+from gossipfl.common.systems.processes import APP_VARIABLE
 
 # An app can fail in a second process, for example because the node holds its port. That would end
 # the fork server, although most workers need only the libraries that were imported until then.
