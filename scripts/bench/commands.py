@@ -35,7 +35,7 @@ class Parts:
 # A text is the "module:function" of a benchmark that reads its own options.
 SUBJECTS: Final[Mapping[str, Mapping[str, str | Parts]]] = {
     "anomaly-detection": {"anomaly-detection": "anomaly_detection.healthy:main"},
-    "apps": {"apps": "apps.beside_flower:main"},
+    "apps": {"apps": "apps.beside_flower:main", "pauses": "apps.pauses:main"},
     "attacks": {"attacks": "attacks.byzantine:main"},
     "calls": {"calls": "calls.calls:main"},
     "fleets": {"fleets": "fleets.gains:main", "nodes": "fleets.nodes:main"},
@@ -113,6 +113,7 @@ INSTALLS: Final = {
     "aarch64": ".venv/bin/python -m pip install --quiet unicorn==2.1.4 capstone==5.0.9 >&2",
     "apps": "scripts/test-adapters --install",
     "microcontrollers": "scripts/firmware --tools",
+    "pauses": "scripts/test-adapters --install",
 }
 
 

@@ -72,7 +72,8 @@ def make_run(run: Run, *, by_flower: bool, tree: Path = ROOT) -> Outcome:
         np.savez(folder / "rows.npz", **_rows(run))
         start_bytes = loopback_bytes()
         start_s = time.time()
-        _execute(_flower_commands(run) if by_flower else [_swarm_command(run)], folder, tree)
+        commands = flower_commands("app.py", run.nodes) if by_flower else [_swarm_command(run)]
+        execute(commands, folder, tree)
         lines = [*map(json.loads, (folder / "scores.jsonl").read_text().splitlines())]
     begun_s = min(line["begun_s"] for line in lines)
     scores = {}
@@ -107,13 +108,13 @@ def _swarm_command(run: Run) -> list[str]:
     return [*command, "--secure-aggregation"] if run.is_secure else command
 
 
-def _flower_commands(run: Run) -> list[list[str]]:
+def flower_commands(program: str, nodes: int) -> list[list[str]]:
     (address,) = Network().addresses(1)
     port = address.rpartition(":")[2]
-    return [["app.py", port, str(role)] for role in ("server", *range(run.nodes))]
+    return [[program, port, str(role)] for role in ("server", *range(nodes))]
 
 
-def _execute(commands: list[list[str]], folder: Path, tree: Path) -> None:
+def execute(commands: list[list[str]], folder: Path, tree: Path) -> None:
     """Runs all commands until the first one ends."""
     variables = os.environ | ONE_THREAD | {"FLWR_TELEMETRY_ENABLED": "0"}
     variables["PYTHONPATH"] = str(tree)
