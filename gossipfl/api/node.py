@@ -471,7 +471,8 @@ class Node:
         A class is a text, also if True or False was taught: test `answer["class"] == "true"`.
         readings: by name. A list or a data frame of any length gets a list of answers.
         id: lets `learn` find these readings later. A batch takes a list of them.
-        time: of the readings, for a model that knows the time of day. Default: now.
+        time: of the readings. For the time of day, the default is now. Running means need it:
+            a question without a time has no history, and changes none.
         Raises DataError for a wrong request, and StateError if the node cannot answer now.
         """
         batches, calling = _modules_for_calls()

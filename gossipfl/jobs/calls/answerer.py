@@ -94,22 +94,35 @@ class Answerer:
     ) -> list[tuple[Document, Question | None]]:
         """A reply to each request, with its question unless it is refused. See `Reader.read`."""
         replies: dict[int, tuple[Document, Question | None]] = {}
-        groups: dict[tuple[float, bool], dict[int, Question]] = {}
+        questions: dict[int, Question] = {}
         for place, request in enumerate(requests):
             try:
-                question = read_question(request, self.reader.zone)
+                questions[place] = read_question(request, self.reader.zone)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request), None
-            else:
-                groups.setdefault((question.level, question.explains), {})[place] = question
-        for (level, explains), group in groups.items():
-            readings = [requests[place]["readings"] for place in group]
-            times_s = [question.time_s for question in group.values()]
-            answers = self.answer_rows(readings, level, explains, now_s, times_s, moves=moves)
-            for (place, question), reply in zip(group.items(), answers, strict=True):
-                named = reply if question.id is None else {"id": question.id} | reply
-                replies[place] = named, None if "error" in reply else question
+        readings = [requests[place]["readings"] for place in questions]
+        answers = self._answer_questions([*questions.values()], readings, now_s, moves=moves)
+        for (place, question), reply in zip(questions.items(), answers, strict=True):
+            named = reply if question.id is None else {"id": question.id} | reply
+            replies[place] = named, None if "error" in reply else question
         return [replies[place] for place in range(len(requests))]
+
+    def _answer_questions(
+        self, questions: Sequence[Question], readings: Sequence[Any], now_s: float, *, moves: bool
+    ) -> list[Document]:
+        """All are read as one batch, whatever their options, because they share their history."""
+        if not questions:
+            return []
+        times_s = [question.time_s for question in questions]
+        examples = self.reader.read(readings, self._row_scale, now_s, times_s, moves=moves)
+        groups: dict[tuple[float, bool], list[int]] = {}
+        for place, question in enumerate(questions):
+            groups.setdefault((question.level, question.explains), []).append(place)
+        replies: dict[int, Document] = {}
+        for (level, explains), places in groups.items():
+            own = examples if len(groups) == 1 else examples.take(places)
+            replies.update(zip(places, self._answer_examples(own, level, explains), strict=True))
+        return [replies[place] for place in range(len(questions))]
 
     def answer_rows(
         self,
@@ -118,8 +131,6 @@ class Answerer:
         explains: bool,
         now_s: float,
         times_s: Sequence[float | None] = (),
-        *,
-        moves: bool = True,
     ) -> list[Document]:
         """A reply to the readings of each request, as one batch. See `Reader.read`.
 
@@ -127,7 +138,10 @@ class Answerer:
         """
         if not readings:
             return []
-        examples = self.reader.read(readings, self._row_scale, now_s, times_s, moves=moves)
+        examples = self.reader.read(readings, self._row_scale, now_s, times_s)
+        return self._answer_examples(examples, level, explains)
+
+    def _answer_examples(self, examples: Examples, level: float, explains: bool) -> list[Document]:
         refusals = examples.refusals
         replies = []
         for place, assessed in enumerate(self._assess(examples, level)):

@@ -60,6 +60,12 @@ class Examples:
     ignored: list[list[str]]
     refusals: dict[int, Refusal]
 
+    def take(self, places: list[int]) -> Examples:
+        ignored = [self.ignored[place] for place in places]
+        refused = ((new, old) for new, old in enumerate(places) if old in self.refusals)
+        refusals = {new: self.refusals[old] for new, old in refused}
+        return Examples(self.inputs[places], self.states[places], ignored, refusals)
+
 
 # The rows of one spelling: their places, their cells one after the other, and their times.
 _Block = tuple[list[int], list[Any], list[float]]
