@@ -58,6 +58,7 @@ nav:
   - Guides:
       - Tasks and models:
           - guides/models.md
+          - guides/history.md
           - Vibration, sound and motion: guides/signals.md
           - Pictures: guides/pictures.md
           - guides/cameras.md

@@ -24,6 +24,7 @@ import pytest
 
 import gossipfl
 from gossipfl.data.datasets.homes import make_homes, write_history
+from tests.equipment import oven
 from tests.manual.pages import DOCS, blocks
 from tests.operator.scan import images
 
@@ -212,6 +213,12 @@ def pump_logs(_: Reader) -> None:
         write_table(file, "power,flow", zip(power.round(1), flow.round(2), strict=True))
 
 
+def oven_logs(_: Reader) -> None:
+    rows = oven.make_rows(3000, 0)
+    oven.write_log(Path("oven.csv"), rows[:2000])
+    oven.write_log(Path("later.csv"), rows[2000:])
+
+
 def model_of_a_plugin(_: Reader) -> None:
     """Another process trains it, for which alone the plug-in is installed."""
     example, info = DOCS.parent / "examples/plugin", Path("site/gossipfl_weather-1.dist-info")
@@ -299,6 +306,7 @@ PREPARATIONS: Final[dict[str, Callable[[Reader], object]]] = {
     "guides/devices.md#the-journal": journal,
     "guides/forecasting.md#accuracy": home_power,
     "guides/forecasting.md#forecasting-with-prediction-intervals": home_power,
+    "guides/history.md#from-the-log-to-a-c-header": oven_logs,
     "guides/labels.md#name-a-fault": running_rooms,
     "guides/life.md#revoke": cluster_with_shed,
     "guides/one-image.md#invite-the-batch": invited_batch,

@@ -83,6 +83,7 @@ ROUNDS_ALIKE: Final = not (DISABLED or MISSING) and fitting()[:1] == ("x86-64-v3
 # On all processors, only the words of these are compared.
 VARYING_FIGURES: Final = {
     "guides/compare.md#together-or-alone",  # own models also depend on the processor's BLAS code
+    "guides/history.md#from-the-log-to-a-c-header",  # its figures are those of own models too
     "tutorial-files.md#4-see-what-the-drill-has-learnt",  # real nodes; see tests/examples
 }
 # A number, or a verdict of `compare` that follows from numbers.
