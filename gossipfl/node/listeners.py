@@ -17,9 +17,7 @@ from gossipfl.runtime.service import running
 from gossipfl.runtime.state.home import Home
 from gossipfl.runtime.status_socket import (
     STARTING,
-    Answer,
     Query,
-    answer_with,
     call_query,
     start_status,
 )
@@ -166,11 +164,11 @@ class Listeners:
             self._nursery.start_soon(serve)
 
     async def _query(self, /, **request: object) -> object:
-        async def answer() -> Answer:
+        async def answer() -> object:
             query = self._answers.get(str(request["get"]))
             if query is None:
                 return {STARTING: True}
-            return await answer_with(partial(call_query, query, request))
+            return await call_query(query, request)
 
         if request["get"] == "call":
             return await self._call(answer)

@@ -19,7 +19,7 @@ from gossipfl.errors import StateError
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.service import Service, running
 from gossipfl.runtime.starting import forget_sources
-from gossipfl.runtime.status_socket import Answer, Query, answer_with, call_query
+from gossipfl.runtime.status_socket import Query, call_query
 
 # Imports the code of a part, in any thread. Its result builds the part, in the event loop.
 type Load[T] = Callable[[], Callable[[], T]]
@@ -82,12 +82,12 @@ class Part[T]:
         """Queries of the status socket, of which the first builds the part."""
 
         def named(name: str) -> Query:
-            async def query(**request: Any) -> Answer:
+            async def query(**request: Any) -> object:
                 try:
                     queries = queries_of(await self.need())
                 except PartUnavailable as error:
                     return {"error": str(error)}
-                return await answer_with(lambda: call_query(queries[name], request))
+                return await call_query(queries[name], request)
 
             return query
 

@@ -1,14 +1,14 @@
 """A running node answers queries on a local socket in a private directory.
 
 The request is one JSON line, such as {"get": "status"} or {"get": "normal", "from_s": 1798193520},
-and so is the response.
+and so is the response. With "again": true, the connection stays open for a further request.
 """
 
-import contextlib
 import json
 import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from inspect import signature
+from contextlib import suppress
+from inspect import CO_VARKEYWORDS, signature
 from itertools import chain
 from pathlib import Path
 from typing import Any, Final
@@ -60,16 +60,17 @@ async def serve_status(
 
     async def answer(stream: trio.SocketStream) -> None:
         withhold(stream)
-        with trio.move_on_after(TIMEOUT_S) as patience:
-            if await admit(stream):
-                await _answer_one(stream, queries, patience)
+        with trio.move_on_after(TIMEOUT_S) as patience, suppress(trio.BrokenResourceError):
+            goes_on = await admit(stream)
+            while goes_on and (request := await _read_line(stream, REQUEST_BYTES_MAX)):
+                goes_on = await _answer_one(stream, request, queries, patience)
 
     with listener.socket:
         try:
             task_status.started()
             await trio.serve_listeners(answer, [listener])
         finally:
-            with trio.CancelScope(shield=True), contextlib.suppress(OSError):
+            with trio.CancelScope(shield=True), suppress(OSError):
                 await trio.to_thread.run_sync(system.remove, path)
 
 
@@ -91,7 +92,7 @@ async def start_status(
             observer.emit("status.unavailable", reason=str(error))
     else:
         for left in _fallbacks(path):  # by a killed node
-            with contextlib.suppress(OSError):
+            with suppress(OSError):
                 if not await _is_served(left):
                     await trio.Path(left).unlink()
 
@@ -104,7 +105,7 @@ async def _start_fallbacks(
     for fallback in _fallbacks(usual, make=True):
         if await _is_served(fallback):
             continue
-        with contextlib.suppress(StateError):
+        with suppress(StateError):
             await nursery.start(serve_status, fallback, queries)
             started.append(fallback)
     if started:
@@ -135,7 +136,7 @@ async def _is_served(path: Path) -> bool:
 async def _serve_later(path: Path, queries: Mapping[str, Query]) -> None:
     while True:
         await trio.sleep(RETRY_S)
-        with contextlib.suppress(DiskRefuses):
+        with suppress(DiskRefuses):
             await serve_status(path, queries)
 
 
@@ -155,39 +156,38 @@ async def _listen(
 
 
 async def _answer_one(
-    stream: trio.SocketStream, queries: Mapping[str, Query], patience: trio.CancelScope
-) -> None:
-    async with stream:
-        with contextlib.suppress(trio.BrokenResourceError):
-            request = await _read_line(stream, REQUEST_BYTES_MAX)
-            patience.deadline = trio.current_time() + WORK_S
-            found = await answer_with(lambda: _look_up(request, queries))
-            answer = memoryview(json.dumps(found).encode() + b"\n")
-            for start in range(0, len(answer), PART_BYTES):
-                patience.deadline = trio.current_time() + TIMEOUT_S
-                await stream.send_all(answer[start : start + PART_BYTES])
+    stream: trio.SocketStream, line: bytes, queries: Mapping[str, Query], patience: trio.CancelScope
+) -> bool:
+    """Returns whether the client wants to ask again."""
+    patience.deadline = trio.current_time() + WORK_S
+    request, query = _look_up(line, queries)
+    found = await answer_with(query, request)
+    answer = memoryview(json.dumps(found).encode() + b"\n")
+    for start in range(0, len(answer), PART_BYTES):
+        patience.deadline = trio.current_time() + TIMEOUT_S
+        await stream.send_all(answer[start : start + PART_BYTES])
+    return request.get("again") is True
 
 
-def _look_up(request: bytes, queries: Mapping[str, Query]) -> object:
+def _look_up(line: bytes, queries: Mapping[str, Query]) -> tuple[Answer, Query]:
     try:
-        asked = json.loads(request)
-        query = queries.get(asked["get"]) or queries[STARTING]
+        request = json.loads(line)
+        return request, queries.get(request["get"]) or queries[STARTING]
     except ValueError, KeyError, TypeError, RecursionError:  # JSON can be nested without limit
-        return {"error": f"ask one of: {', '.join(sorted(queries))}"}
-    return call_query(query, asked)
+        return {}, lambda: {"error": f"ask one of: {', '.join(sorted(queries))}"}
 
 
-def call_query(query: Query, request: Mapping[str, object]) -> object:
+async def call_query(query: Query, request: Mapping[str, object]) -> object:
     """Call a query with those keys of a request that it takes."""
-    parameters = signature(query).parameters
-    if any(each.kind is each.VAR_KEYWORD for each in parameters.values()):
-        return query(**request)
-    return query(**{name: request[name] for name in parameters if name in request})
+    # Most requests pass two queries that take all keys, and `signature` is as slow as an answer.
+    if not (hasattr(query, "__code__") and query.__code__.co_flags & CO_VARKEYWORDS):
+        request = {name: request[name] for name in signature(query).parameters if name in request}
+    found = query(**request)
+    return await found if isinstance(found, Awaitable) else found
 
 
-async def answer_with(query: Query) -> Answer:
-    found = query()
-    answer: Answer = to_json(await found if isinstance(found, Awaitable) else found)
+async def answer_with(query: Query, request: Mapping[str, object] | None = None) -> Answer:
+    answer: Answer = to_json(await call_query(query, request or {}))
     return answer
 
 
@@ -213,7 +213,7 @@ async def ask(
     is_busy = False
     wait_s = WORK_S if works else TIMEOUT_S
     for socket_path in socket_paths(path):
-        with contextlib.suppress(OSError, trio.BrokenResourceError, ValueError):
+        with suppress(OSError, trio.BrokenResourceError, ValueError):
             try:
                 answer = await _ask_at(socket_path, {"get": what, **more}, wait_s)
                 if STARTING not in answer:

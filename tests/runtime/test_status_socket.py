@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from gossipfl.common.arrays import decode_vector, encode_vector
 from gossipfl.errors import StateError
 from gossipfl.runtime import status_socket as status
+from gossipfl.runtime.blocking_client import ask_blocking
 from gossipfl.runtime.observer import Event, Observer
 from gossipfl.runtime.state import fallback_sockets
 from gossipfl.runtime.state.home import Home
@@ -53,6 +54,33 @@ async def answer_to(path: Path, request: bytes) -> dict[str, Any]:
             assert part, "closed without an answer"
             data += part
     return json.loads(data)
+
+
+async def test_a_program_asks_again_on_the_same_connection(path, nursery):
+    tasks = []
+    queries = {"status": lambda: tasks.append(trio.lowlevel.current_task()) or {}}
+    await nursery.start(serve_status, path, queries)
+    for _ in range(3):
+        await trio.to_thread.run_sync(ask_blocking, path, "status")
+    assert len(tasks) == 3
+    assert len({*tasks}) == 1
+
+
+async def test_a_program_asks_a_restarted_node_exactly_once(path):
+    answers = []
+    for run in range(2):
+        async with trio.open_nursery() as nursery:
+            queries = {"status": lambda run=run: answers.append(run) or {"run": run}}
+            await nursery.start(serve_status, path, queries)
+            assert await trio.to_thread.run_sync(ask_blocking, path, "status") == {"run": run}
+            nursery.cancel_scope.cancel()
+    assert answers == [0, 1]
+
+
+async def test_the_node_closes_a_connection_that_has_not_asked_for_more(serving):
+    async with stream_to(serving) as stream:
+        await stream.send_all(b'{"get": "status"}\n')
+        assert b"".join([part async for part in stream]) == b'{"rounds": 3}\n'
 
 
 async def test_queries_are_answered(serving):
@@ -95,15 +123,17 @@ async def test_invalid_requests_get_the_list_of_queries(serving, request_line):
 
 @given(st.binary(max_size=status.REQUEST_BYTES_MAX))
 def test_no_request_is_fatal(request_line):
-    assert set(_look_up(request_line, QUERIES)) & {"error", "rounds", "average"}
+    _, query = _look_up(request_line, QUERIES)
+    assert set(query()) & {"error", "rounds", "average"}
 
 
-def test_errors_of_a_query_are_not_reported_as_invalid_requests():
+async def test_errors_of_a_query_are_not_reported_as_invalid_requests():
     def fails() -> dict[str, Any]:
         raise KeyError("a bug")
 
+    request, query = _look_up(b'{"get": "it"}', {"it": fails})
     with pytest.raises(KeyError, match="a bug"):
-        _look_up(b'{"get": "it"}', {"it": fails})
+        await status.answer_with(query, request)
 
 
 async def test_the_length_of_requests_is_limited(serving):
