@@ -59,7 +59,8 @@ def find_date(row: Mapping[str, Any], now_s: float, zone: ZoneInfo | None) -> tu
 
     zone: of times without an offset; None for the system's.
     """
-    cells = {key: cell for key, cell in row.items() if _can_date(key, cell)}
+    unusual = (each for each in row.items() if type(each[1]) is not float or each[1] >= UNIX_S_MIN)
+    cells = {key: cell for key, cell in unusual if _can_date(key, cell)}
     if not cells:
         return NO_DATE, False
     sampled = sample_keys(tuple(cells))

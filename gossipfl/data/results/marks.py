@@ -83,6 +83,21 @@ def mark_given(
     )
 
 
+def mark_unchanged(written_s: float | None, jump: tuple[int, int]) -> AsGiven:
+    """For a request that is stored as given. Most get no result, so `with_hashes` does the rest."""
+    return AsGiven(0, 0, 0, 0, _milliseconds(written_s), *jump)
+
+
+def with_hashes(request: Result) -> Result:
+    """It has to precede any change of the readings."""
+    if not request.as_given or request.as_given[0]:
+        return request
+    given = AsGiven(*request.as_given)
+    jump = given.clock_at_start, given.true_start
+    marks = mark_given(request.readings[-1], jump=jump)._replace(written=given.written)
+    return request._replace(as_given=marks)
+
+
 def mark_of(lesson: Result) -> Mark:
     """It does not depend on the model. Only `whole` depends on the lesson's values."""
     row = lesson.readings[-1]

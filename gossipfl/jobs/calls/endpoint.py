@@ -228,7 +228,7 @@ class Endpoint:
         found = find_time(question.rows[-1], question.time_s, now_s, stage.given.zone)
         rows = stage.rows_to_store(question, found, read_inputs)
         jump = jump or self._context.environment.start.find_jump(now_s)
-        as_given = mark_question(question, stage.targets, stage.given.zone, jump)
+        as_given = mark_question(question, rows[-1], stage.targets, stage.given.zone, jump)
         return Asked(rows, now_s, spelling, found.time_s, as_given, found.date_s)
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:

@@ -16,7 +16,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.conversion import NUMBER_MAX
 from gossipfl.data.preprocessing.named_rows import MOMENT, Row
 from gossipfl.data.records.documents.layouts import time_key
-from gossipfl.data.results.marks import AsGiven, as_meant, mark_given
+from gossipfl.data.results.marks import AsGiven, as_meant, mark_given, mark_unchanged, with_hashes
 from gossipfl.data.results.matching import Cell, Result
 from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import AHEAD_S, READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
@@ -131,7 +131,11 @@ def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
 
 
 def mark_question(
-    question: Question, targets: Sequence[str], zone: ZoneInfo | None, jump: tuple[int, int]
+    question: Question,
+    stored: Row,
+    targets: Sequence[str],
+    zone: ZoneInfo | None,
+    jump: tuple[int, int],
 ) -> AsGiven:
     """Its newest row before any setting applies.  jump: see `NodeStart.find_jump`."""
     readings = question.rows[-1]
@@ -147,6 +151,8 @@ def mark_question(
         written_s = read_written_time(readings, clock)
     names = _choose_names((*readings,), (*targets,))
     row = _take_readings(readings, names, clock)
+    if row | {MOMENT: None} == {**stored, MOMENT: None}:
+        return mark_unchanged(written_s, jump)
     return mark_given(row, written_s, jump)
 
 
@@ -212,11 +218,10 @@ def _find_clock(readings: Document, zone: ZoneInfo | None) -> str | None:
 
 
 def _take_readings(readings: Document, names: Sequence[str], clock: str | None) -> Row:
-    row = {}
-    for key in names:
-        value = readings[key]
-        is_number = type(value) is float and abs(value) <= NUMBER_MAX
-        row[key] = value if is_number else _reading(value)
+    row = {**readings} if len(names) == len(readings) else {key: readings[key] for key in names}
+    for key, value in row.items():
+        if type(value) is not float or not -NUMBER_MAX <= value <= NUMBER_MAX:
+            row[key] = _reading(value)
     row.pop(clock or "", None)
     return row
 
@@ -234,7 +239,7 @@ def give_values(
 ) -> list[Result]:
     """The lessons of these requests.  spelling: of the values."""
     lessons = []
-    for asked in lot:
+    for asked in map(with_hashes, lot):
         spellings = next(iter(asked.spellings), spelling), spelling
         lessons.append(asked._replace(values=values, given_s=now_s, spellings=spellings))
     return lessons

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from gossipfl.config import NodeConfig
 from gossipfl.data.cells.words import Names
+from gossipfl.data.results.marks import with_hashes
 from gossipfl.data.results.matching import Result
 from gossipfl.data.schema import Schema
 from gossipfl.errors import StateError
@@ -76,7 +77,7 @@ def _named(lesson: Result, target: str) -> Result:
     if len(spellings) > 1:
         of_values = json.loads(spellings[1]) | {"targets": [target]}
         spellings = spellings[0], json.dumps(of_values, separators=(",", ":"))
-    return lesson._replace(readings=readings, spellings=spellings)
+    return with_hashes(lesson)._replace(readings=readings, spellings=spellings)
 
 
 def warn_of_unused(

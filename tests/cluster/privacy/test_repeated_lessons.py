@@ -16,7 +16,7 @@ from gossipfl.common.time_units import DAY_S
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.results.marks import mark_given, mark_of
 from gossipfl.data.results.matching import Result
-from gossipfl.jobs.calls.lessons import mark_question
+from gossipfl.jobs.calls.lessons import give_values, mark_question
 from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.requests import read_question
 from gossipfl.jobs.calls.waiting import Asked, WaitingIds
@@ -209,12 +209,22 @@ def test_texts_match_both_kinds_of_marks_of_release_0_10_after_a_new_without(for
     assert read(records, again).find_repeated() == [LATER_S]
 
 
+def test_a_question_that_is_stored_as_given_gets_its_hashes_with_its_result():
+    question = read_question({"readings": COARSE, "time": START_S}, None)
+    at_once = mark_question(question, {}, ["power"], None, (3, 4))
+    put_off = mark_question(question, COARSE, ["power"], None, (3, 4))
+    request = Result(START_S, START_S, (), readings=(COARSE,), as_given=put_off)
+    (lesson,) = give_values([request], (1.0,), LATER_S, "")
+    assert put_off != at_once
+    assert lesson.as_given == at_once
+
+
 def test_a_unix_time_among_the_readings_can_return_as_a_text():
     marks = {}
     for arrival_s, time in (START_S, 1_700_000_000), (LATER_S, "1700000000"):
         question = read_question({"readings": COARSE | {"time": time}}, None)
         lesson = Result(arrival_s, arrival_s, (1.0,), readings=(question.rows[-1],))
-        as_given = mark_question(question, ["power"], None, (0, 0))
+        as_given = mark_question(question, {}, ["power"], None, (0, 0))
         marks[arrival_s] = mark_of(lesson._replace(id=f"{arrival_s}", as_given=as_given))
     assert read(Program().records, marks).find_repeated() == [LATER_S]
 

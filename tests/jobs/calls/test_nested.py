@@ -57,7 +57,9 @@ def test_an_object_stands_for_an_input_only_if_it_is_its_value():
 def test_a_long_text_in_place_of_a_time_does_not_stay_in_memory():
     text = "x".ljust(200_000)
     references = sys.getrefcount(text)
-    mark_question(read_question({"readings": {"a": 1, "time": text}}, None), ["y"], None, (0, 0))
+    question = read_question({"readings": {"a": 1, "time": text}}, None)
+    mark_question(question, {}, ["y"], None, (0, 0))
+    del question
     assert sys.getrefcount(text) == references
 
 
