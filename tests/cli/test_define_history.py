@@ -1,8 +1,13 @@
 """--history and --no-history in `cluster create` and `cluster define`."""
 
+from pathlib import Path
+
+import numpy as np
 import pytest
 
 from gossipfl.cluster.carrying import continues
+from gossipfl.data.readers.npz_source import read_npz
+from gossipfl.lab.swarm.parts import make_parts
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.places import find_cluster
 from tests.equipment.cold_room import cold_room, write_rows
@@ -88,3 +93,12 @@ def test_history_needs_times(ok, refused, tmp_path):
     path.write_text("air,power\n" + "".join(f"{n % 17}.5,{n % 23}.25\n" for n in range(200)))
     ok(*CREATE, "--like", str(path))
     assert "needs rows with times" in refused(*DEFINE, "--like", str(path), "--history")
+
+
+def test_the_parts_of_a_swarm_keep_their_history(ok, like, tmp_path):
+    ok(*CREATE, *like, "--history")
+    schema = manifest().schema
+    parts = make_parts(Path(like[1]), None, schema, "iid", 2, None, tmp_path / "parts", 0)
+    rows = read_npz(tmp_path / "parts" / "part-0.npz", schema=schema)
+    assert rows.features[:, -1].mean() > 0.5
+    assert np.array_equal(rows.features, parts.shares.parts[0].features)

@@ -8,11 +8,16 @@ import pytest
 import trio
 
 from gossipfl.cli.cluster_define import _read_example
+from gossipfl.common.json_records import to_json
+from gossipfl.config import build_config
 from gossipfl.data.transforms.history import KNOWN
 from gossipfl.monitoring.own_page import read_profile
 from gossipfl.operator.definitions import task_list
 from gossipfl.operator.definitions.chips import note_chips
 from gossipfl.operator.viewer.proposals import plan_for
+from gossipfl.sources.live.day import day_name
+from gossipfl.sources.live.rows import time_text
+from gossipfl.sources.program.inbox import with_inbox
 from tests.simulation.cluster import until
 from tests.simulation.drafted import NOW_S, Drafted, Machine
 from tests.simulation.test_growing import all_run, requests
@@ -79,10 +84,9 @@ async def test_a_first_node_gets_history_and_keeps_its_model(cluster, autojump_c
     a = add(cluster, "a")
     async with cluster.open():
         await until(lambda: a.found("history.tested"), within_s=15)
-        rounds = a.agent.model.rounds
-        assert rounds
+        assert a.agent.model.rounds
         await until(lambda: has_history(a), within_s=30)
-        assert a.agent.model.rounds >= rounds
+        assert a.agent.context.saved.carried.rounds
         await trio.sleep(60)
         status = a.status()
         assert (await read_profile(a.agent.jobs[0].answering)).column == "power"
@@ -109,6 +113,8 @@ async def test_a_node_tests_when_its_log_has_grown(cluster, autojump_clock, tmp_
         assert not a.found("history.tested")
         write(tmp_path / "a.csv", rows[100:])
         await until(lambda: has_history(a), within_s=120)
+        await trio.sleep(60)
+        check_health(a)  # the answers without history no longer count
 
 
 async def test_most_devices_decide_for_history(cluster, autojump_clock):
@@ -322,3 +328,26 @@ async def test_privacy_takes_history_from_running_nodes(cluster, autojump_clock,
         await trio.sleep(60)
         assert not has_history(a)
     assert "drops the running means" in news
+
+
+async def test_live_sensors_continue_the_means_of_their_day_files(cluster, autojump_clock):
+    data, inbox = with_inbox(build_config({"data": "python://"}, "test").data)
+    a = cluster.found_by("a", data=data, target="heat", row_s=float(STEP_S))
+    rows = make_rows("a", 5060)
+    rows[:, 0] += 60 * STEP_S
+    (a.home.path / "recording").mkdir(exist_ok=True)
+    days: dict[str, list[str]] = {}
+    for time_s, *readings in rows[:5000].round(2).tolist():
+        line = ",".join([time_text(int(time_s)), *map(str, readings)])
+        days.setdefault(day_name(int(time_s)), ["time,power,air,heat"]).append(line)
+    for name, lines in days.items():
+        (a.home.path / "recording" / name).write_text("\n".join([*lines, ""]))
+    async with cluster.open():
+        for _, power, air, heat in rows[5000:].tolist():
+            inbox.put({"power": power, "air": air, "heat": heat}, {})
+            await trio.sleep(STEP_S)
+        assert len(days) == 2
+        assert has_history(a)
+        check_health(a, 2)
+        (prediction,) = to_json(await a.agent.status())["predictions"]
+    assert prediction["value"] == pytest.approx(heat, abs=3)

@@ -241,6 +241,10 @@ def flat_features(
     if takes_windows(schema) or is_long(schema.shape[::-1]):
         examples = rows_first(examples, schema)
     features = examples.reshape(len(examples), math.prod(examples.shape[1:]))
+    if schema.history_s and features.shape[1] == schema.inputs:  # the parts of a swarm
+        readings, past = np.hsplit(features, [schema.present_width])
+        present = flat_features(source, readings, schema.with_history(0.0), scale)
+        return np.hstack([present, _floats(past, f"{source}, X", gaps=False)])
     if schema.history_s:  # arrays have no times
         present = flat_features(source, examples, schema.with_history(0.0), scale)
         return np.pad(present, ((0, 0), (0, schema.history_width)))

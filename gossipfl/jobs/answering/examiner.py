@@ -362,7 +362,8 @@ class RowExaminer:
 def _features_of(schema: Schema) -> tuple[str, ...]:
     """Their names. Switches are left out, so that they are new once they have become numbers."""
     rules = schema.named_rules if schema.has_readings_as_inputs else {}
-    return tuple(x for name, rule in rules.items() if rule.kind != "flag" for x in rule.names(name))
+    names = (x for name, rule in rules.items() if rule.kind != "flag" for x in rule.names(name))
+    return *names, *(schema.row_names[schema.present_width :] if schema.history_s else ())
 
 
 def _find_former_classes(outputs: Any, schema: Schema) -> tuple[int, ...]:
