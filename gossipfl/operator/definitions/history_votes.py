@@ -2,11 +2,13 @@
 
 import statistics
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from gossipfl.answers.history_trial import HistoryGain, can_try
 from gossipfl.cluster.additions import Ratios
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.errors import ConfigError
 from gossipfl.operator.definitions.chips import chip_names
 from gossipfl.operator.definitions.task_list import Task, with_history
 from gossipfl.operator.directory import Operator
@@ -28,7 +30,7 @@ def can_all_follow(operator: Operator, agent: "Agent", reports: Mapping[str, Rat
 
 
 def follow_votes(task: Task, reports: Mapping[str, Ratios]) -> Task:
-    """Raises ConfigError."""
+    """The task with running means if they are due, and otherwise as it is."""
     manifest = task.manifest
     votes = [each[task.name] for each in reports.values() if task.name in each]
     if not (votes and isinstance(manifest, Manifest)) or task.options.get("history") is False:
@@ -37,4 +39,6 @@ def follow_votes(task: Task, reports: Mapping[str, Ratios]) -> Task:
         return task
     half_lives, ratios = zip(*votes, strict=True)
     gain = HistoryGain(statistics.median_low(half_lives), ratios)
-    return with_history(task, gain.half_life_s) if gain.is_clear else task
+    with suppress(ConfigError):  # the model would be too large, which must stop no other request
+        return with_history(task, gain.half_life_s) if gain.is_clear else task
+    return task

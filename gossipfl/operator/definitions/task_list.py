@@ -431,7 +431,7 @@ def extended(tasks: Sequence[Task], additions: Additions, usual: Mapping[str, fl
 
 
 def with_history(task: Task, half_life_s: float) -> Task:
-    """With running means, unless its options exclude them. Raises ConfigError."""
+    """With running means, unless its manifest has to stay. Raises ConfigError."""
     return _derived(task, Needs(history_s=half_life_s))
 
 
