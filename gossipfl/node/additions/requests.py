@@ -21,7 +21,7 @@ from gossipfl.protocol.security.authority import box_key_of
 from gossipfl.protocol.security.fields import sized, unpack, whole
 from gossipfl.protocol.wire.definitions import ADDITIONS_JOB, JobFrame
 from gossipfl.protocol.wire.messages import Message
-from gossipfl.runtime.service import run_together, wait_for_any
+from gossipfl.runtime.service import wait_for_any
 
 KIND: Final = "additions"
 BODY_MAX: Final = SEALED_MAX + 100
@@ -111,7 +111,9 @@ class Requests(Topic):
 
     async def run(self) -> None:
         """Watch the rows of this device until cancelled."""
-        await run_together(self._ask_for_additions, self._report_history)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._report_history)
+            await self._ask_for_additions()
 
     async def _report_history(self) -> None:
         definitions = self._definitions
