@@ -121,6 +121,10 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
             self._measured_exchanges = self._mixer.applied
             await self._try_to_measure()
 
+    async def _watch_chance(self) -> None:
+        if self._replica.rounds:  # otherwise the group waits, and the status says why
+            await super()._watch_chance()
+
     def _rounds_of_app(self) -> int:
         return self._epochs
 
