@@ -232,6 +232,7 @@ async def test_new_rows_are_answered_at_the_scale_that_the_model_has_learnt(
         await trio.sleep(60)
         assert machine.status()["error"] < 1.5
         assert not machine.found("error.grown")
+        assert not machine.found("definition.made")  # one fit of these rows gains by history
 
 
 async def test_rows_that_were_learnt_are_not_answered_after_a_new_export(autojump_clock, cluster):

@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 from attrs import evolve
 
-from gossipfl.answers.history_trial import ROWS_MAX, ROWS_MIN, HistoryGain, find_ratio
+from gossipfl.answers.history_trial import RATIO_MAX, ROWS_MAX, ROWS_MIN, HistoryGain, find_ratio
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.wallclock import usual_step
@@ -91,7 +91,13 @@ def find_gain(manifest: Manifest, samples: Sequence[Sample]) -> HistoryGain | No
     found = []
     for half_life_s, rows in samples:
         with suppress(TrainingDiverged):
-            if ratio := find_ratio(manifest, half_life_s, rows):
+            ratio = find_ratio(manifest, half_life_s, rows)
+            # A node tests again and again, so a lucky fit would switch history on in the end.
+            # Without the first row, the fits draw other batches.
+            if ratio and ratio <= RATIO_MAX:
+                again = find_ratio(manifest, half_life_s, rows.take(np.arange(1, len(rows))))
+                ratio = again and max(ratio, again)
+            if ratio:
                 found.append((ratio, half_life_s))
     if not found:
         return None
