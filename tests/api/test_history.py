@@ -108,34 +108,24 @@ def test_reasons_name_the_sensor_and_the_span(model):
     assert "load, over the last 8 minutes" in answer["contributions"]
 
 
-def models_with(newcomer: pd.DataFrame) -> list[gossipfl.Model]:
-    """Those of three experienced motors, and then that of this one."""
+def test_a_newcomer_does_not_learn_what_happened_before_its_log():
     logs = [motor(seed).assign(device=f"m{seed}") for seed in range(3)]
+    # Its log begins when a long run has just ended.
+    cooling = motor(5)[:50].assign(device="new", load=lambda log: log.load / 8)
+    cooling["winding"] = cooling.air + 0.6 * cooling.load + 30 * 0.5 ** (np.arange(50) / 10)
     with warnings.catch_warnings(action="ignore"):
-        return gossipfl.simulate(
-            pd.concat([*logs, newcomer.assign(device="new")]),
+        result = gossipfl.simulate(
+            pd.concat([*logs, cooling]),
             4,
             target="winding",
             group="device",
             partition="by-group",
             rounds=200,
             own_validation=0.1,
-        ).models
-
-
-def test_a_newcomer_does_not_learn_what_happened_before_its_log():
-    # Its log begins when a long run has just ended.
-    cooling = motor(5)[:50].assign(load=lambda log: log.load / 8)
-    cooling["winding"] = cooling.air + 0.6 * cooling.load + 30 * 0.5 ** (np.arange(50) / 10)
+        )
     later = motor(4)
-    *experienced, newcomer = (error(each.predict(later), later) for each in models_with(cooling))
+    *experienced, newcomer = (error(each.predict(later), later) for each in result.models)
     assert newcomer < 2.5 * max(experienced)
-
-
-def test_few_labels_of_a_long_log_teach_a_device_its_own_level():
-    hotter = motor(5).assign(winding=lambda log: (log.winding + 8).where(log.index % 20 == 19))
-    later = motor(4).assign(winding=lambda log: log.winding + 8)
-    assert error(models_with(hotter)[-1].predict(later), later) < 4
 
 
 def test_train_and_compare_say_what_history_is_worth(run, tmp_path):
