@@ -1,4 +1,7 @@
-"""Apps with secure aggregation, on whole nodes in virtual time."""
+"""Apps with secure aggregation, on whole nodes in virtual time.
+
+Clusters are steady where a test counts rounds, or compares the frames of two runs.
+"""
 
 from functools import partial
 

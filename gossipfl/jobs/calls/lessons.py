@@ -151,7 +151,7 @@ def mark_question(
         written_s = read_written_time(readings, clock)
     names = _choose_names((*readings,), (*targets,))
     row = _take_readings(readings, names, clock)
-    if row | {MOMENT: None} == {**stored, MOMENT: None}:
+    if {**row, MOMENT: None} == {**stored, MOMENT: None}:
         return mark_unchanged(written_s, jump)
     return mark_given(row, written_s, jump)
 
