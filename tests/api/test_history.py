@@ -8,6 +8,8 @@ import pandas as pd
 import pytest
 
 import gossipfl
+from gossipfl.data.format import PLAIN
+from gossipfl.data.streaming.stream import stream_rows
 
 ROWS = 600
 
@@ -94,11 +96,36 @@ def test_a_question_without_a_time_is_independent_and_has_a_wider_interval(model
     assert np.ptp(first["interval"]) > 1.5 * np.ptp(timed["interval"])
 
 
-def test_the_devices_of_one_file_have_their_own_means(model):
-    logs = [motor(seed).drop(columns="winding").assign(device=f"m{seed}") for seed in (1, 2)]
-    mixed = pd.concat(logs, ignore_index=True).sort_values("time", kind="stable")
-    expected = np.concatenate([model.predict(log) for log in logs])[mixed.index]
+def of_devices(*seeds: int) -> pd.DataFrame:
+    """One log in which the motors take turns. Each is warmer than the one before."""
+    logs = [motor(seed).assign(device=f"m{place}") for place, seed in enumerate(seeds)]
+    logs = [log.assign(winding=log.winding + 9 * place) for place, log in enumerate(logs)]
+    return pd.concat(logs).sort_values("time", kind="stable", ignore_index=True)
+
+
+@pytest.mark.parametrize("is_input", [False, True])
+def test_the_devices_of_one_log_have_their_own_means_in_files_questions_and_pipes(model, is_input):
+    if is_input:
+        model = gossipfl.train(of_devices(3, 4), target="winding")
+    assert any("device" in name for name in model.inputs) == is_input
+    mixed = of_devices(1, 2).drop(columns="winding")[:200]
+    expected = np.concatenate([model.predict(log) for _, log in mixed.groupby("device")])
+    expected = expected.reshape(2, -1).T.ravel()
     np.testing.assert_allclose(model.predict(mixed), expected, rtol=1e-5)
+    np.testing.assert_allclose([each["value"] for each in model.ask(mixed)], expected, rtol=1e-4)
+    lines = iter(mixed.to_csv(index=False).splitlines(keepends=True))
+    trained = model.trained
+    piped = stream_rows(lines, "pipe", trained.manifest.schema, PLAIN, trained.row_scale)
+    answers = trained.outputs(np.array([row.values for row in piped]))
+    np.testing.assert_allclose(answers.ravel(), expected, rtol=1e-4)
+
+
+def test_the_end_of_summer_time_is_no_second_device(model):
+    later = motor(1).drop(columns="winding")
+    times = pd.date_range("2026-10-24T23:40Z", periods=ROWS, freq="20s")
+    in_utc = later.assign(time=times, stage=later.load.abs() // 10)
+    local = in_utc.assign(time=times.tz_convert("Europe/Berlin").tz_localize(None))
+    np.testing.assert_allclose(model.predict(local), model.predict(in_utc), rtol=1e-5)
 
 
 def test_reasons_name_the_sensor_and_the_span(model):

@@ -109,6 +109,14 @@ WITH_TIME = pytest.mark.parametrize(
 
 
 @WITH_TIME
+def test_one_time_from_a_wrong_clock_does_not_stop_the_means(run, model, tmp_path):
+    seconds, rows = make_log(1)
+    wrong = seconds + 10 * 86_400 * (np.arange(ROWS) == 5)
+    answers = run(model, tmp_path, rows[:, :3], wrong)
+    np.testing.assert_allclose(answers[6:], run(model, tmp_path, rows[6:, :3], seconds[6:]), 1e-4)
+
+
+@WITH_TIME
 def test_the_function_with_a_time_answers_as_predict_does_on_the_log(run, model, later, tmp_path):
     seconds, rows, expected = later
     assert run(model, tmp_path, rows, seconds) == pytest.approx(expected, abs=2e-3)

@@ -8,15 +8,14 @@ import numpy as np
 from gossipfl.common.arrays import IndexArray
 from gossipfl.common.time_units import DAY_S
 from gossipfl.common.vocabulary.ids import names_source
-from gossipfl.data.cells.wallclock import usual_step
+from gossipfl.data.cells.wallclock import Times, usual_step
 from gossipfl.data.cleaning.timeline import Timeline, filled, join_clock, order_all
 from gossipfl.data.table import Column, Table
 from gossipfl.data.windows import changes
 
 # A column of devices has at least this many rows for each of its values.
 DEVICE_ROWS_MIN: Final = 10
-# Share of different times below which a table has several series. The hour that summer time
-# repeats stays above it.
+# Share of different times below which a table has several series.
 DISTINCT_SHARE: Final = 0.9
 # Share of the rows at which the device changes, if devices take turns.
 TURNS_SHARE: Final = 0.9
@@ -119,7 +118,7 @@ def _are_devices(
     if _count_turns(codes, places) <= 2 * count:
         return is_named and is_in_blocks
     if _share_times(timeline):
-        pairs = np.unique(timeline.times, return_inverse=True)[1][places] * count + codes
+        pairs = np.unique(_passed(timeline), return_inverse=True)[1][places] * count + codes
         return len(np.unique(pairs)) >= DISTINCT_SHARE * len(timeline.times)
     return is_named or is_in_blocks
 
@@ -147,8 +146,13 @@ def _count_turns(codes: IndexArray, places: IndexArray) -> int:
 
 
 def _share_times(timeline: Timeline) -> bool:
-    assert timeline.times is not None
-    return len(np.unique(timeline.times)) < DISTINCT_SHARE * len(timeline.times)
+    return len(np.unique(_passed(timeline))) < DISTINCT_SHARE * len(timeline.table)
+
+
+def _passed(timeline: Timeline) -> Times:
+    """Unlike its times, these do not repeat an hour when summer time ends."""
+    assert timeline.elapsed is not None
+    return timeline.elapsed
 
 
 def _is_smoother(table: Table, other: Table) -> bool:

@@ -3,11 +3,13 @@
 import math
 from collections.abc import Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from threading import Lock
 from typing import Any, Final
 
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
+from gossipfl.common.vocabulary.ids import names_source
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.dataset import Dataset
@@ -21,10 +23,12 @@ SINGLE_EVERY: Final = np.uint64(5)
 PIECE_CELLS: Final = 8192
 # Numbers in the remembered states of one machine: those of 3,500 rows with 12 sensors.
 REMEMBERED_CELLS: Final = 131_072
+# The further devices of one log or program whose means are kept.
+DEVICES_MAX: Final = 256
 
 
 class RunningMeans:
-    """The states after the newest rows of one machine.
+    """The states after the newest rows of one machine, and of further devices among its rows.
 
     Rows continue from the latest state before them. So the parts and files of a log, questions,
     and their later lessons share one history. Only rows after all others are remembered.
@@ -42,6 +46,21 @@ class RunningMeans:
         self._states = np.empty((room, len(self._empty)))
         self._count = 0
         self._lock = lock or nullcontext()
+        self._schema = schema
+        self._device_places = device_places(schema)
+        self._devices: dict[object, RunningMeans] = {}
+
+    def of_device(self, name: object) -> RunningMeans:
+        """These means belong to the first name, and to rows without one."""
+        if not name:
+            return self
+        with self._lock:
+            if len(self._devices) > DEVICES_MAX:
+                self._devices.popitem()
+            if name not in self._devices:
+                is_first = not self._devices
+                self._devices[name] = self if is_first else RunningMeans(self._schema, Lock())
+            return self._devices[name]
 
     def suits(self, schema: Schema) -> bool:
         """Whether this schema has the same inputs from history, in the same units."""
@@ -60,6 +79,17 @@ class RunningMeans:
         seconds: f64[n], their times. A row with NaN stays as it is, and moves nothing.
         gaps: see `Features`.  moves: whether later rows may continue from these.
         """
+        if not self._device_places:
+            self._fill(rows, seconds, gaps, moves)
+            return
+        names, devices = np.unique(rows[:, self._device_places] == 1, axis=0, return_inverse=True)
+        for device, name in enumerate(names):
+            means = self.of_device(np.flatnonzero(name).tobytes())
+            means._fill(rows, np.where(devices == device, seconds, np.nan), gaps, moves)
+
+    def _fill(
+        self, rows: Float32Array, seconds: Float64Array, gaps: Mapping[str, Mask], moves: bool
+    ) -> None:
         readings = rows[:, [*self._places.values()]]
         for place, name in enumerate(self._places):
             if name in gaps:
@@ -111,9 +141,10 @@ class RunningMeans:
 
     def forget_after(self, time_s: float) -> None:
         """A row from a wrong clock must not make all later ones look old."""
-        if self._newest_s > time_s:
-            with self._lock:
-                self._count = int(self._times[: self._count].searchsorted(time_s, "right"))
+        for means in (self, *self._devices.values()):
+            if means._newest_s > time_s:
+                with means._lock:
+                    means._count = int(means._times[: means._count].searchsorted(time_s, "right"))
 
     def encode(self) -> tuple[Any, ...] | None:
         """The newest state in plain values, if there is one."""
@@ -127,6 +158,13 @@ class RunningMeans:
             case (self._meaning, float(time_s), bytes(packed)) if len(packed) == self._empty.nbytes:
                 with self._lock:
                     self._remember(np.array([time_s]), np.frombuffer(packed)[None])
+
+
+def device_places(schema: Schema) -> list[int]:
+    """The inputs that say from which device a row is, one for each of their texts."""
+    lanes = zip(schema.row_columns, schema.rules, schema.places, strict=True)
+    named = (places[: len(rule.values)] for name, rule, places in lanes if names_source(name))
+    return [place for places in named for place in places]
 
 
 def _meaning_of(schema: Schema) -> str:

@@ -8,6 +8,7 @@ from typing import Final
 import attrs
 import numpy as np
 
+from gossipfl.common.vocabulary.ids import names_source
 from gossipfl.data.cells.content import is_reading
 from gossipfl.data.cells.numbers import unsure_mark
 from gossipfl.data.cells.words import find_name
@@ -51,6 +52,7 @@ class PipeReader:
     """Remembers what earlier lines have shown. Its methods wait for lines, and raise DataError.
 
     given: the format, with the order of dates that these lines have.
+    device_columns: those that keep running means apart, although they are no inputs.
     """
 
     def __init__(
@@ -64,6 +66,7 @@ class PipeReader:
     ) -> None:
         """See `stream_rows`."""
         self.given = given
+        self.device_columns: tuple[str, ...] = ()
         self._name = name
         self._schema = schema
         self._note = note
@@ -241,9 +244,13 @@ class PipeReader:
         texts = [c for c, rule in schema.named_rules.items() if rule.kind in ("flag", "category")]
         exact = tuple(given.own(schema.increases, schema))
         selection = Selection(names=names if schema.row_columns else None, exact=exact)
-        selection = attrs.evolve(selection, optional=beside_signal(schema))
+        if schema.history_s:
+            further = (x for x in self._layout.names if not find_name(x, (*names, *schema.target)))
+            self.device_columns = tuple(filter(names_source, further))
+        selection = attrs.evolve(selection, optional=(*beside_signal(schema), *self.device_columns))
+        words = [*given.own(texts, schema), *self.device_columns]
         first = max([*filter(None, map(self._split, self._sample))], rows, key=len)
-        wanted = plan(self._layout, first, selection, given.own(texts, schema), self._name)
+        wanted = plan(self._layout, first, selection, words, self._name)
         wanted = [w for w in wanted if w.name not in schema.target or w.name in names]
         return with_whole(wanted, given.known.whole if given.decimal is None else ())
 

@@ -72,7 +72,8 @@ def stream_rows(
         timeline = Timeline(row, times, clock is not None and clock.utc, START)
         features = make_features(timeline, single, reader.given, scale)
         if means is not None and times is not None:
-            means.fill(features.values, times, features.gaps)
+            device = tuple(x.words for x in row.columns if x.name in reader.device_columns)
+            means.of_device(device).fill(features.values, times, features.gaps)
         reader.report(features.notes)
         is_empty = features.empty_rows(schema)[0] and not has_total
         yield PipedRow(row, features.values[0], features.gaps, is_empty)

@@ -18,7 +18,8 @@ def predict_at(
 ) -> Any:
     """The answer for one row, with the running means of the earlier calls.
 
-    time_s: seconds since any start. An older or repeated time moves nothing.
+    time_s: seconds since any start. An older or repeated time moves nothing. One that is more than
+        a day older begins anew, because the clock was wrong.
     state: an empty dict at first, one for each machine. It can be stored as JSON.
     """
     if not np.isfinite(time_s):
@@ -29,6 +30,8 @@ def predict_at(
         reading = np.float32(row[0, place] - offset)
         if np.isfinite(reading) and reading not in codes:
             sensed[0, sensor] = reading
+    if time_s < state.get("time_s", time_s) - 86_400:
+        state.clear()
     step_s = max(float(time_s) - state.get("time_s", -np.inf), 0.0)
     before = np.array(state.get("means", empty_state(len(sensors))), np.float64)
     after = advance(before, np.array([step_s]), sensed, half_life_s)

@@ -17,7 +17,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.preprocessing.arrays import input_offsets
 from gossipfl.data.preprocessing.filling import code_table, fill_step, missing_among
-from gossipfl.data.preprocessing.running_means import RunningMeans
+from gossipfl.data.preprocessing.running_means import RunningMeans, device_places
 from gossipfl.data.transforms.history import STEPS
 from gossipfl.data.transforms.steps import (
     Apply,
@@ -271,6 +271,7 @@ def sample_log(model: UsableModel) -> tuple[Float64Array, Float32Array, Float32A
     rng = np.random.default_rng(0)
     seconds = np.cumsum(rng.exponential(schema.history_s / STEPS, SAMPLES)).round(3)
     rows = sample_rows(model)
+    rows[:, device_places(schema)] = rows[0, device_places(schema)]
     RunningMeans(schema).fill(rows, seconds, {})
     return seconds, rows[:, : schema.present_width], rows
 

@@ -5,8 +5,6 @@ import threading
 from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import lru_cache
-from typing import Final
 from zoneinfo import ZoneInfo
 
 import numpy as np
@@ -19,9 +17,6 @@ from gossipfl.jobs.calls.limits import AHEAD_S, Document, Refusal
 from gossipfl.jobs.calls.plans import Plan
 from gossipfl.jobs.calls.requests import read_time
 
-# The machines whose means a model outside a node keeps.
-MACHINES_MAX: Final = 256
-
 # A row, its plan, and the "time" of its request.
 Timed = tuple[Document, Plan, float | None]
 
@@ -29,15 +24,13 @@ Timed = tuple[Document, Plan, float | None]
 class QuestionHistory:
     """All threads can use it.  means: those of a node's machine.
 
-    Without these, a reading such as "device" tells the machines apart.
+    Without these, a reading such as "device" tells the machines apart, also if it is no input.
     """
 
     def __init__(self, schema: Schema, zone: ZoneInfo | None, means: RunningMeans | None) -> None:
         self.means = means
         self._zone = zone
-        self._means_of = lru_cache(MACHINES_MAX)(
-            lambda _: means or RunningMeans(schema, threading.Lock())
-        )
+        self._means = means or RunningMeans(schema, threading.Lock())
 
     def add(
         self,
@@ -54,7 +47,7 @@ class QuestionHistory:
             if time_s := time_s or self._find_time(row, plan):
                 times[self._find_machine(row, plan)][place] = time_s
         for machine, own in times.items():
-            means = self._means_of(machine)
+            means = self._means.of_device(machine)
             if moves and max(own.values()) <= now_s + AHEAD_S:
                 means.forget_after(now_s + AHEAD_S)
             seconds = np.full(len(inputs), math.nan)
