@@ -31,7 +31,8 @@ def _parameters(command: click.Command, context: click.Context) -> dict[str, Any
     for parameter in command.get_params(context):
         if isinstance(parameter, click.Option):
             names = [*parameter.opts, *parameter.secondary_opts]
-            options.update({name: _option(parameter) for name in names})
+            # "--history DAYS" is typed as --history and a number. It follows the flag of that name.
+            options.update({name.split()[0]: _option(parameter) for name in names})
         else:
             arguments.append({"values": parameter.nargs, "required": parameter.required})
     # click keeps the help option of a command's first context, which may have had other names.

@@ -89,3 +89,9 @@ def test_what_would_break_a_script_is_named():
         "--kind no longer takes b",
         "--new has to be given",
     ]
+
+
+@pytest.mark.parametrize("days", [["--history", "2"], ["--history=0.5"]])
+def test_history_with_a_number_still_counts_days(days, refused, tmp_path):
+    (tmp_path / "log.csv").write_text("load,heat\n1,2\n")
+    assert "--history DAYS are for addresses" in refused("train", "log.csv", *days)
