@@ -11,9 +11,10 @@ from typing import Final, NoReturn
 import click
 
 from gossipfl import __version__
-from gossipfl.cli.summaries import SECTIONS, SUMMARIES
+from gossipfl.cli.summaries import FIRST_DAY, SECTIONS, SUMMARIES
 from gossipfl.cli.support.lazy import LazyGroup
 from gossipfl.cli.support.secret_arguments import protect_arguments
+from gossipfl.cli.support.sections import help_all
 from gossipfl.errors import GossipFLError, all_errors
 from gossipfl.runtime.starting import lasting_imports, spare_collections
 
@@ -48,8 +49,27 @@ READING: Final = (
 )
 
 
+class MainGroup(LazyGroup):
+    """In a terminal, --help shows the commands of the first day. Programs and pagers get all."""
+
+    def get_params(self, ctx: click.Context) -> list[click.Parameter]:
+        return [*super().get_params(ctx), help_all("commands")]
+
+    def get_help(self, ctx: click.Context) -> str:
+        """Called by click for --help."""
+        if not sys.stdout.isatty():
+            return super().get_help(ctx)
+        formatter = ctx.make_formatter()
+        self.format_usage(ctx, formatter)
+        self.format_help_text(ctx, formatter)
+        self.write_commands(ctx, formatter, "Commands for the first day", FIRST_DAY)
+        formatter.write_paragraph()
+        formatter.write_text(f"`{ctx.command_path} --help-all` shows all commands.")
+        return formatter.getvalue().rstrip("\n")
+
+
 @click.group(
-    cls=LazyGroup,
+    cls=MainGroup,
     modules={name: name for name in COMMANDS} | {"import": "importing", "cluster": "cluster_group"},
     summaries=SUMMARIES,
     sections=SECTIONS,

@@ -52,6 +52,7 @@ SECTIONS: Final = {
         "topology": "Show and compare topologies.",
     },
 }
+FIRST_DAY: Final = "demo", "node", "status", "predict", "cluster", "watch", "compare", "doctor"
 SUMMARIES: Final = {name: text for section in SECTIONS.values() for name, text in section.items()}
 CLUSTER_SUMMARIES: Final = {
     "admit": "Admit the device NAME and write its join file.",

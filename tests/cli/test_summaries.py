@@ -1,5 +1,7 @@
 """`--help` shows whole sentences, and first what is used most."""
 
+import sys
+
 import click
 import pytest
 from click.testing import CliRunner
@@ -32,6 +34,18 @@ def test_help_that_is_longer_than_the_terminal_shows_the_usual_options(monkeypat
     assert "--probe-interval-s" not in shown("--help")
     assert "`gossipfl node --help-all` also shows" in shown("--help")
     assert shown("--help-all") == complete
+
+
+def test_a_terminal_gets_the_commands_of_the_first_day(run, monkeypatch):
+    def listed(option: str) -> list[str]:
+        lines = run(option)[1].splitlines()
+        return [x for line in lines for x in COMMANDS if line.startswith(f"  {x}  ")]
+
+    assert listed("--help") == [*COMMANDS]
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    first_day = ["demo", "node", "status", "predict", "cluster", "watch", "compare", "doctor"]
+    assert listed("--help") == first_day
+    assert listed("--help-all") == [*COMMANDS]
 
 
 def test_a_misspelt_command_is_answered_with_a_similar_one():

@@ -3,6 +3,7 @@
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
+from functools import cache
 from typing import Any, Final
 
 import click
@@ -47,7 +48,7 @@ class SectionedCommand(click.Command):
 
     def get_params(self, ctx: click.Context) -> list[click.Parameter]:
         """Called by click, which adds --help here as well."""
-        return [*super().get_params(ctx), HELP_ALL]
+        return [*super().get_params(ctx), help_all("options")]
 
     def get_help(self, ctx: click.Context) -> str:
         """Called by click for --help."""
@@ -95,11 +96,13 @@ def _show_all(ctx: click.Context, _: click.Parameter, is_given: bool) -> None:
         ctx.exit()
 
 
-HELP_ALL: Final = click.Option(
-    ["--help-all"],
-    is_flag=True,
-    is_eager=True,
-    expose_value=False,
-    callback=_show_all,
-    help="Show all options and exit.",
-)
+@cache  # click expects the same object each time
+def help_all(things: str) -> click.Option:
+    return click.Option(
+        ["--help-all"],
+        is_flag=True,
+        is_eager=True,
+        expose_value=False,
+        callback=_show_all,
+        help=f"Show all {things} and exit.",
+    )
