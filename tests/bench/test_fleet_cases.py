@@ -5,6 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from attrs import evolve
 
 import gossipfl
 from gossipfl.common.options import read_options
@@ -149,6 +150,17 @@ def test_a_group_counts_gaining_fleets_and_worse_devices_for_each_seed(capsys):
         "both_all_losing_fleets_by_seed 0 1 fleets",
         "both_all_worse_devices 0 75 %",
         "both_worse_devices 0 37.5 %",
+    } <= {*capsys.readouterr().out.splitlines()}
+
+
+def test_a_lone_run_with_another_seed_is_the_control_of_worse_devices(capsys):
+    first = errors_with(1.0, 1.05, 1.2, 1.3)
+    second = evolve(first, alone=np.array([0.5, 1.0, 1.05, 1.0]))
+    add_group(Figures(), "one", {"all": {"pumps": [first, second]}})
+    assert {
+        "one_all_far_worse_devices 50 75 %",
+        "one_all_worse_by_chance 25 25 %",
+        "one_all_far_worse_by_chance 0 25 %",
     } <= {*capsys.readouterr().out.splitlines()}
 
 

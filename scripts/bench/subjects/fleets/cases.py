@@ -29,6 +29,7 @@ from scripts.bench.subjects.fleets.rival import rival_errors
 
 # Errors that differ by less are equal: 2 points for classes, and 2 % for values.
 MARGIN: Final = 0.02
+FAR_MARGIN: Final = 0.1
 # Of wrong classes. Below it, a single test row would change a ratio by a tenth.
 LEAST: Final = 0.05
 # So that forecasts begin at all hours of the day.
@@ -137,6 +138,11 @@ class Errors:
         """Number of devices that are worse off with these errors than alone."""
         change = errors - self.alone if self.is_share else errors / self.alone - 1
         return int((change > MARGIN).sum())
+
+    def far_worse(self, errors: Float64Array) -> int:
+        """The same for a ratio to the error alone that exceeds 1 by more than FAR_MARGIN."""
+        pairs = zip(errors[:, None], self.alone[:, None], strict=True)
+        return sum(error_ratio(*pair, is_share=self.is_share) > 1 + FAR_MARGIN for pair in pairs)
 
     def of(self, names: Sequence[str]) -> Errors:
         """Those of some devices."""

@@ -11,8 +11,9 @@ A ratio is an error divided by that of a lone node, which has the device's rows 
 "train" is `gossipfl train` on these rows. "cloud" is for tables: extra trees that have the rows of
 all devices, and the device's name as an input.
 Errors of classes count as at least 5 %. A device is worse off if its error is 2 % higher, or
-2 points for classes. Forecasts, the cloud and the controls take long, so they have only the first
-random seed.
+2 points for classes, and far worse off if it is over 10 % higher. "by chance" is the same for a
+lone run with the next random seed. Forecasts, the cloud and the controls take long, so they have
+only the first random seed.
 
 "rival" is the error of the best of `gossipfl train`, ridge regression and extra trees on the
 device's own rows, chosen on its validation rows. "beside" divides the cluster's error by that.

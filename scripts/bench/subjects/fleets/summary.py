@@ -6,8 +6,11 @@ In the figures of a group, each fleet has the same weight, whatever the number o
 import math
 import re
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from statistics import fmean, geometric_mean
 from typing import Final
+
+from attrs import evolve
 
 from gossipfl.common.arrays import Float64Array
 from scripts.bench.common.figures import Figures
@@ -55,6 +58,7 @@ def add_group(figures: Figures, group: str, cases: Mapping[str, Runs]) -> None:
         trained = [_ratio_of_model("train", fleets) for fleets in by_seed]
         figures.note(f"{prefix}_ratio_train", trained, "x")
         _add_counts(figures, prefix, runs)
+        _add_chance(figures, prefix, by_seed)
         _add_controls(figures, prefix, by_seed[0])
         if not math.isnan(by_seed[0][0].rival[0]):
             _add_rival(figures, prefix, by_seed)
@@ -79,6 +83,24 @@ def _add_counts(figures: Figures, prefix: str, runs: Runs) -> None:
     for name, count in ("gaining_fleets", _count_gains), ("losing_fleets", _count_losses):
         figures.note(f"{prefix}_{name}", [count(means)], "fleets", runs=len(by_seed))
         figures.note(f"{prefix}_{name}_by_seed", [*map(count, by_seed)], "fleets")
+
+
+def _add_chance(figures: Figures, prefix: str, by_seed: Sequence[Sequence[Errors]]) -> None:
+    """Devices that are far worse off. In the control, a second lone run replaces the cluster."""
+    figures.note(f"{prefix}_far_worse_devices", [*map(_percent_far_worse, by_seed)], "%")
+    if len(by_seed) < 2:
+        return
+    controls = [
+        [evolve(own, together=other.alone) for own, other in zip(*pair, strict=True)]
+        for pair in pairwise([*by_seed, by_seed[0]])
+    ]
+    worse = [fmean(map(_worse_in_cluster, fleets)) for fleets in controls]
+    figures.note(f"{prefix}_worse_by_chance", worse, "%")
+    figures.note(f"{prefix}_far_worse_by_chance", [*map(_percent_far_worse, controls)], "%")
+
+
+def _percent_far_worse(fleets: Sequence[Errors]) -> float:
+    return fmean(100 * errors.far_worse(errors.together) / len(errors.names) for errors in fleets)
 
 
 def _add_controls(figures: Figures, prefix: str, fleets: Sequence[Errors]) -> None:
