@@ -372,8 +372,13 @@ class Agreement(ABC):
             if limit is not None:
                 codec.check_shrinks()
         else:
-            codec = SparseCodec(self.parameters, self.ranges, keep_ratio=keep_ratio, bits=bits)
+            sparse = SparseCodec(self.parameters, self.ranges, keep_ratio=keep_ratio, bits=bits)
+            codec = self.with_statistics(sparse)
         return codec if limit is None else LimitedCodec(codec, keep_ratio, limit)
+
+    def with_statistics(self, codec: Codec) -> Codec:
+        """The codec for a vector that can have running statistics."""
+        return codec
 
     def sparse_codec(self) -> SparseCodec:
         """The built-in codec of all schemes that compress."""

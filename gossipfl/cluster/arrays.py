@@ -10,7 +10,7 @@ from attrs import evolve, field, frozen
 from numpy.typing import NDArray
 
 from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read, Start
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.common.recycling import copy_vector, empty_vector
 from gossipfl.errors import ConfigError, TrainingFailed
 from gossipfl.learning.models.layers import Tensor
@@ -141,6 +141,7 @@ class ArrayLayout:
     """Positions of the shared arrays in the vector. The other arrays are kept separately.
 
     local_specs: the arrays of which each node has its own values.
+    summed: the places of the running statistics in the vector.
     bytes: the length of all arrays in the form of `pieces.py`.
     """
 
@@ -152,6 +153,9 @@ class ArrayLayout:
         self.specs = tuple(specs)
         self._start = start
         self._shared = [spec for spec in self.specs if spec.shared]
+        pairs = zip(self._shared, self.ranges, strict=True)
+        summed = [place for spec, ends in pairs if spec.is_summed for place in range(*ends)]
+        self.summed: IndexArray = np.array(summed, np.int64)
         beside = [spec for spec in self.specs if not spec.shared]
         sizes = [spec.bytes for spec in beside]
         self.local_specs = [spec for spec in beside if not spec.is_frozen]

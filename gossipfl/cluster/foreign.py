@@ -14,6 +14,8 @@ from gossipfl.cluster.start import WEIGHTS_BYTES_MAX, Read
 from gossipfl.errors import ConfigError, ConflictError
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX, PARAMETERS_MAX
 from gossipfl.learning.training_fields import check_flag
+from gossipfl.protocol.compression.codec import Codec
+from gossipfl.protocol.compression.exact import ExactEntries
 
 FRAMEWORKS: Final = ("flower", "numpy-client", "sklearn", "torch")
 ARRAYS_MAX: Final = 1024
@@ -108,6 +110,9 @@ class ForeignManifest(Agreement):
     @property
     def ranges(self) -> tuple[tuple[int, int], ...]:
         return self.layout.ranges
+
+    def with_statistics(self, codec: Codec) -> Codec:
+        return ExactEntries(codec, self.layout.summed) if len(self.layout.summed) else codec
 
     def initial(self) -> NDArray[np.float32]:
         return self.layout.initial(self.seed)

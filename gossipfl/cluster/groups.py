@@ -113,11 +113,12 @@ def terms_of(manifest: Agreement) -> Terms:
             manifest.id,
             tuple(spec.shape for spec in manifest.arrays if spec.shared),
             manifest.initial(),
-            manifest.sparse_codec(),
+            manifest.with_statistics(manifest.sparse_codec()),
             inputs=0,
             corrects=True,
             allows_idle=True,
             has_epochs=True,
+            statistics=manifest.layout.summed,
         )
     assert isinstance(manifest, Manifest)
     model = manifest.model()

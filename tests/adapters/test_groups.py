@@ -16,7 +16,7 @@ from gossipfl.adapters.spec import AppSpec
 from gossipfl.cluster.arrays import ArraySpec
 from gossipfl.cluster.groups import terms_of
 from gossipfl.cluster.manifest import decode_manifest
-from gossipfl.errors import ConfigError, TrainingFailed
+from gossipfl.errors import ConfigError, RemoteProtocolError, TrainingFailed
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.invitations.terms import read_terms
@@ -73,6 +73,51 @@ async def test_two_groups_learn_with_the_statistics_of_all_rows(autojump_clock, 
         for device in devices:
             assert device.status()["accuracy"] > 0.85  # without secure aggregation, it is 0.9
             assert np.abs(arrays_of(device)[2] - readings.mean(0)).max() < 0.3 * readings.std()
+
+
+@pytest.mark.parametrize("groups", [1, 2])
+async def test_each_channel_can_have_its_own_unit(autojump_clock, tmp_path, groups):
+    """The statistics also survive a new session, which begins with the host's model."""
+    cluster = cluster_of(tmp_path, [60] * 3 * groups)
+    devices = cluster.devices
+    for device in devices:
+        client_of(device).convert(np.logspace(-2, 7, 16))
+    readings = np.array([client_of(each).readings[:60] for each in devices])
+    mean, deviation = readings.mean((0, 1)), np.sqrt(readings.var(1).mean(0))
+
+    def check():
+        for device in devices:
+            _, _, means, variances, _ = arrays_of(device)
+            assert device.status()["accuracy"] > 0.85
+            assert (np.abs(means - mean) < 0.3 * deviation).all()
+            assert np.allclose(np.sqrt(variances), deviation, rtol=0.2)
+
+    async with cluster.open():
+        await cluster.start()
+        await form_groups(cluster, *(devices[at : at + 3] for at in range(0, len(devices), 3)))
+        await more_sums(devices, 30, within_s=300)
+        check()
+        await cluster.stop(devices[1])
+        await cluster.start(devices[1])
+        await more_sums(devices, 3, within_s=300)
+        check()
+
+
+def test_payloads_have_exact_statistics_and_the_same_weights_at_any_scale():
+    manifest = manifest_of()
+    codec, summed = manifest.make_codec(), manifest.layout.summed
+    residual = np.random.default_rng(0).normal(size=manifest.parameters).astype(np.float32)
+    usual = codec.decode(codec.encode(residual))
+    residual[summed] = np.logspace(-9, 9, len(summed))
+    payload = codec.encode(residual)
+    delta = codec.decode(payload)
+    assert np.array_equal(delta.values[-len(summed) :], residual[summed])
+    assert np.array_equal(delta.indices, usual.indices)
+    assert delta.norm() == usual.norm() > 0
+    twice = payload[: 4 * len(summed)] + manifest.sparse_codec().encode(residual)
+    for wrong in (payload[:9], np.float32("nan").tobytes() + payload[4:], twice):
+        with pytest.raises(RemoteProtocolError):
+            codec.decode(wrong)
 
 
 async def test_a_group_rests_at_the_default_pace(autojump_clock, tmp_path):

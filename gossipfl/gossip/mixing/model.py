@@ -82,7 +82,8 @@ def _kind_of_replica(context: Context, learner: Learner) -> Callable[..., Replic
         return Replica
     from gossipfl.protocol.gossip.epochs import EpochReplica  # only apps load it
 
-    return partial(EpochReplica, keep_ratio=agreement.keep_ratio)
+    summed = agreement.layout.summed if isinstance(agreement, ForeignManifest) else None
+    return partial(EpochReplica, keep_ratio=agreement.keep_ratio, statistics=summed)
 
 
 def _open_mixer(context: Context, training: LocalTraining) -> Mixer:

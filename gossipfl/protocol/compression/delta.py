@@ -18,6 +18,7 @@ class Delta:
     indices: int32[m], strictly ascending, each below `size`.
     values: float32[m], the change at each index.
     size: length of the vector to which the delta applies.
+    norm: replaces the Euclidean length, if some entries do not count.
 
     Codecs return only valid deltas, so they are not checked again. The class is not frozen, because
     that would double the time per message.
@@ -26,7 +27,7 @@ class Delta:
     indices: NDArray[np.int32] = attrs.field(eq=_equal_arrays, repr=False)
     values: NDArray[np.float32] = attrs.field(eq=_equal_arrays, repr=False)
     size: int
-    _norm: float | None = attrs.field(default=None, init=False, eq=False, repr=False)
+    _norm: float | None = attrs.field(default=None, eq=False, repr=False)
 
     def norm(self) -> float:
         """Euclidean length, summed in float64."""

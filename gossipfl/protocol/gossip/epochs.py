@@ -18,7 +18,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import Vector
+from gossipfl.common.arrays import IndexArray, Vector
 from gossipfl.protocol.compression.scales import encode_activity
 from gossipfl.protocol.gossip.anchored import RESYNC_RATIO
 from gossipfl.protocol.gossip.health import CLAIM_ALL
@@ -41,7 +41,10 @@ PIECE: Final = 1 << 16
 
 
 class EpochReplica(Replica):
-    """A `Replica` that is trained by epochs.  keep_ratio: that of the cluster."""
+    """A `Replica` that is trained by epochs.
+
+    keep_ratio: that of the cluster.  statistics: places that do not count in an epoch's length.
+    """
 
     # Two rounds of dense exchanges bring a new node the model. More would waste its epochs.
     following_rounds = 2
@@ -55,11 +58,13 @@ class EpochReplica(Replica):
         activity: float,
         robust: RobustMixing | None = None,
         keep_ratio: float,
+        statistics: IndexArray | None = None,
     ) -> None:
         super().__init__(
             initial, samples=samples, step_size=step_size, activity=activity, robust=robust
         )
         self._keep_ratio = keep_ratio
+        self._statistics = statistics
         self._epoch_length = 0.0
         self._has_adopted = False
         # The sum of the samples in the requests that arrive while each neighbour makes one epoch.
@@ -86,7 +91,11 @@ class EpochReplica(Replica):
         self._has_adopted = True
 
     def trained(self, start: Vector, end: Vector, step_size: float) -> None:
-        self._epoch_length = _distance(start, end)
+        weights = end
+        if self._statistics is not None and len(self._statistics):
+            weights = end.copy()
+            weights[self._statistics] = start[self._statistics]
+        self._epoch_length = _distance(start, weights)
         # All nodes fade at one pace. Otherwise the quick ones would count more than their rows.
         theirs = self._their_epochs - self._their_epochs_before
         own_share = self.samples / (self.samples + self._requested_samples)

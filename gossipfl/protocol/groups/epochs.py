@@ -3,14 +3,14 @@
 An app makes few rounds, and each moves the model far. An update that waited unsent would be
 trained again. So each share has the whole update, with one byte for each parameter:
 
-- Each tensor has its own step, because an app's arrays can have any scale.
+- Each tensor has its own step, because an app's arrays can have any scale. So has each entry of
+  a running statistic, because each channel has its own unit.
 - Numbers are rounded at random. A seat with few rows would otherwise add only zeros.
 - What exceeds the range is cut off and lost. The votes widen the range for the next round.
 
 Calls, masks and the rule of `promise.py` are those of all groups.
 """
 
-from itertools import pairwise
 from typing import Final
 
 import numpy as np
@@ -28,7 +28,7 @@ from gossipfl.protocol.wire.groups import GroupBegin
 # It suits the usual networks. A step that is too small shortens one epoch, whereas a large one
 # would add noise to the model.
 FIRST_STEP: Final = 2e-4
-STEP_MAX: Final = 1e6
+STEP_MAX: Final = 1e9
 # Votes count in these parts of a doubling. A seat can vote for only one part less: those with few
 # rows would prefer a far smaller step, and the numbers of the others would be cut off.
 VOTES_A_DOUBLING: Final = 4
@@ -37,39 +37,39 @@ SEED_BYTES: Final = 16
 
 
 class EpochSession(Session):
-    """A share has the update, a vote on the step of each tensor, and `RENEWS`."""
+    """A share has the update, a vote on each step, and `RENEWS`."""
 
     def __init__(self, terms: Terms, begin: GroupBegin) -> None:
         super().__init__(terms, begin)
         self.bits = 8
         self.levels = SUM_MAX // self._size
-        self._parts = [slice(*ends) for ends in pairwise(terms.ends)]
-        self._steps = np.full(len(self._parts), FIRST_STEP)
+        self._starts = np.union1d(terms.ends[:-1], terms.statistics)
+        self._lengths = np.diff(self._starts, append=len(self.model))
+        self._steps = np.full(len(self._starts), FIRST_STEP)
 
     def read(self, packed: bytes) -> Numbers:
-        count = len(self.model) + len(self._parts) + 1
+        count = len(self.model) + len(self._steps) + 1
         if len(packed) != count:
             raise RemoteProtocolError(f"a share or sum must have {count} numbers")
         return np.frombuffer(packed, np.int8)
 
     def expand(self, numbers: Numbers) -> Vector:
-        update = numbers[: len(self.model)].astype(np.float32)
-        for part, step in zip(self._parts, self._steps.tolist(), strict=True):
-            update[part] *= step
+        update = self._step_of_each()
+        update *= numbers[: len(update)]
         return update
+
+    def _step_of_each(self) -> Vector:
+        return np.repeat(self._steps.astype(np.float32), self._lengths)
 
     def rounded(self, update: Vector, rng: np.random.Generator) -> Numbers:
         """The numbers for a weighted update f32[d], without `RENEWS`."""
-        numbers = np.empty(len(update) + len(self._parts), np.int8)
-        votes = numbers[len(update) :]
-        for place, part in enumerate(self._parts):
-            with np.errstate(over="ignore", divide="ignore"):
-                exact = update[part] / float(self._steps[place])
-                excess = np.log2(np.abs(exact).max() / self.levels)
-            votes[place] = np.ceil(VOTES_A_DOUBLING * excess).clip(-1, self.levels)
-            exact += rng.random(len(exact), np.float32)
-            numbers[part] = np.floor(exact, out=exact).clip(-self.levels, self.levels, out=exact)
-        return numbers
+        with np.errstate(over="ignore", divide="ignore"):
+            exact = update / self._step_of_each()
+            excess = np.log2(np.maximum.reduceat(np.abs(exact), self._starts) / self.levels)
+        votes = np.ceil(VOTES_A_DOUBLING * excess).clip(-1, self.levels)
+        exact += rng.random(len(exact), np.float32)
+        np.floor(exact, out=exact).clip(-self.levels, self.levels, out=exact)
+        return np.concatenate([exact, votes], dtype=np.int8, casting="unsafe")
 
     def _adapt(self, numbers: Numbers, update: Vector) -> None:
         votes = numbers[len(update) : RENEWS] / self._size

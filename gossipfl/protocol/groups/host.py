@@ -152,6 +152,7 @@ class Host:
         known = session.model + update
         news, distance = self._terms.codec.encode_difference(model, known)
         has_jumped = self._guard.note(distance)  # after a release, or an exchange on a new link
+        update[self._terms.statistics] = 0  # as in `distance`
         is_behind = self._terms.has_epochs and distance > NEWS_SHARE * np.linalg.norm(update)
         if has_jumped or is_behind:
             news, _ = self._terms.codec.encode_difference(model, known, RESYNC_RATIO)
@@ -217,6 +218,7 @@ class Host:
         if not self._total:
             return False
         correction = np.float32(step_size) * replica.correction()
+        correction[self._terms.statistics] = 0  # they are means, which have no drift
         end = session.model + session.expand(numbers) + session.common + correction
         replica.trained(session.model, end, step_size)
         self.sums += 1

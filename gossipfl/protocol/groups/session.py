@@ -7,12 +7,13 @@ from itertools import accumulate, pairwise
 from typing import Final
 
 import numpy as np
-from attrs import frozen
+from attrs import Factory, frozen
 from nacl.utils import randombytes_deterministic
 
-from gossipfl.common.arrays import Float32Array, Float64Array, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
+from gossipfl.protocol.compression.exact import pack_exact, split_exact
 from gossipfl.protocol.groups.cell_sums import SumsLayout
 from gossipfl.protocol.groups.masks import LEVELS, Numbers, bits_for, hashed, unpack_numbers
 from gossipfl.protocol.wire.groups import (
@@ -132,6 +133,7 @@ class Terms:
     allows_idle: whether a group goes on without the rows of a seat that lacks labels.
     layout: of the sums behind the group's summaries, if it makes any.
     has_epochs: whether rounds are the epochs of an app, see `epochs.py`.
+    statistics: the places of an app's running statistics in the vector.
     """
 
     manifest_id: bytes
@@ -143,6 +145,7 @@ class Terms:
     allows_idle: bool = False
     layout: SumsLayout | None = None
     has_epochs: bool = False
+    statistics: IndexArray = Factory(lambda: np.zeros(0, np.int64))
 
     @property
     def mark(self) -> bytes:
@@ -155,10 +158,10 @@ class Terms:
         return [*accumulate(map(math.prod, self.shapes), initial=0)]
 
     def encode_model(self, model: Vector) -> bytes:
-        """With epochs, each tensor has its own scale."""
+        """With epochs, each tensor has its own scale, and running statistics are exact."""
         if not self.has_epochs or np.array_equal(model, self.initial):
             return encode_model(model, self.initial)
-        return b"".join(
+        return pack_exact(model[self.statistics]) + b"".join(
             encode_model(model[start:end], self.initial[start:end])
             or _SCALE.pack(1) + bytes(end - start)
             for start, end in pairwise(self.ends)
@@ -168,13 +171,16 @@ class Terms:
         """Raises RemoteProtocolError."""
         if not (self.has_epochs and packed):
             return decode_model(packed, self.initial)
+        statistics, packed = split_exact(packed, len(self.statistics))
         if len(packed) != len(self.initial) + _SCALE.size * len(self.shapes):
             raise RemoteProtocolError(OTHER_MODEL)
         parts = []
         for place, (start, end) in enumerate(pairwise(self.ends)):
             own = packed[start + place * _SCALE.size : end + (place + 1) * _SCALE.size]
             parts.append(decode_model(own, self.initial[start:end]))
-        return np.concatenate(parts)
+        model = np.concatenate(parts)
+        model[self.statistics] = statistics
+        return model
 
 
 def digest_of(call: Call, before: bytes = b"") -> bytes:

@@ -17,11 +17,18 @@ class Client:
 
     def __init__(self, number: int, count: int) -> None:
         self._inner = numpy_app.Client(number, count)
+        self._offset, self._scale = OFFSET, SCALE
         self.readings = OFFSET + SCALE * self._inner.features
         self._unseen = OFFSET + SCALE * self._inner.unseen
         self._targets = self._inner.targets
         self.rows = len(self.readings)
         self.rounds: list[int] = []
+
+    def convert(self, units: np.ndarray) -> None:
+        """Multiply each channel by its own factor."""
+        self._offset, self._scale = OFFSET * units, SCALE * units
+        self.readings = self.readings * units
+        self._unseen = self._unseen * units
 
     def get_parameters(self, config: dict[str, Any]) -> Arrays:
         statistics = [np.zeros(FEATURES), np.ones(FEATURES), np.array(0)]
@@ -35,7 +42,7 @@ class Client:
         *weights, mean, variance, batches = parameters
         mean += (readings.mean(0) - mean) / 2
         variance += (readings.var(0) - variance) / 2
-        self._inner.features = (readings - OFFSET) / SCALE
+        self._inner.features = (readings - self._offset) / self._scale
         self._inner.targets = self._targets[: self.rows]
         weights, rows, _ = self._inner.fit(weights, config)
         return [*weights, mean, variance, batches + rows], rows, {"largest": readings.max()}
