@@ -6,7 +6,7 @@ https://flower.ai/docs/framework/how-to-configure-pyproject-toml.html
 import ast
 import importlib.util
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
 from pathlib import Path
 from typing import Any, Final
@@ -48,9 +48,19 @@ def _parse(source: str) -> ast.Module:
 
 
 def _find_names(source: str, pattern: re.Pattern[str]) -> str:
-    """Those names in the project of an app that match, for people, or ""."""
-    texts = _sources(source, find_project(source).server)
-    names = {_name(node) for text in texts for node in ast.walk(_parse(text))}
+    """Those names in the project of an app that match, for people, or "".
+
+    Any project beside the app counts, because a client's class can be used without its ClientApp.
+    """
+    apps = [source]
+    folders = []
+    names = set()
+    for path, table, components in _projects(source):
+        apps += components.values()
+        folders += [path.parent, path.parent / "src"]
+        names |= {x for x in _table(table, "config").values() if isinstance(x, str)}
+    texts = _sources(*apps, folders=folders)
+    names |= {_name(node) for text in texts for node in ast.walk(_parse(text))}
     used = sorted(filter(pattern.fullmatch, names))
     return first_names(used, 5) if used else ""
 
@@ -73,9 +83,10 @@ def _refuse_noising(source: str) -> None:
     """Raises ConfigError if an app relies on its server for the privacy of its updates."""
     if used := _find_names(source, NOISING):
         raise ConfigError(
-            f"this app uses {used}, but no ServerApp runs here, so members would get its updates "
-            "without differential privacy. Remove that from the app, and add noise in the client, "
-            "with Opacus or Flower's LocalDpMod. That also works with --secure-aggregation"
+            f"this app uses {used}, but no ServerApp runs here, so members would get its "
+            "updates without differential privacy. Remove that from its project, and add noise in "
+            "the client, with Opacus or Flower's LocalDpMod. That also works with "
+            "--secure-aggregation"
         )
 
 
@@ -156,6 +167,8 @@ def _name(node: ast.AST) -> str:
     match node:
         case ast.Name(name) | ast.Attribute(_, name) | ast.alias(name, str()):
             return name
+        case ast.Constant(str(text)):  # as for getattr, or with its module
+            return text.replace(":", ".").rpartition(".")[2]
     return ""
 
 
@@ -208,18 +221,22 @@ def _refuse_other_package(source: str) -> None:
 
 def find_project(source: str) -> Project:
     """The project whose components are in the package of `source`, or an empty one."""
-    package = _package(source)
-    for directory in _directories(package):
+    for path, app, components in _projects(source):
+        if _package(source) in map(_package, components.values()):
+            settings = dict(_scalars(_table(app, "config"), path))
+            if len(settings) > SETTINGS_MAX:
+                raise ConfigError(f"{path}: {CONFIG} has more than {SETTINGS_MAX} settings")
+            return Project(settings, components.get("serverapp", ""))
+    return Project({}, "")
+
+
+def _projects(source: str) -> Iterator[tuple[Path, Mapping[str, Any], dict[str, str]]]:
+    """Each pyproject.toml beside the app, its table for Flower, and the components in that."""
+    for directory in _directories(_package(source)):
         path = directory / "pyproject.toml"
         if path.is_file():
             app = _table(read_toml(path), "tool", "flwr", "app")
-            components = {key: str(name) for key, name in _table(app, "components").items()}
-            if package in map(_package, components.values()):
-                settings = dict(_scalars(_table(app, "config"), path))
-                if len(settings) > SETTINGS_MAX:
-                    raise ConfigError(f"{path}: {CONFIG} has more than {SETTINGS_MAX} settings")
-                return Project(settings, components.get("serverapp", ""))
-    return Project({}, "")
+            yield path, app, {key: str(name) for key, name in _table(app, "components").items()}
 
 
 def _package(source: str) -> str:
@@ -247,12 +264,14 @@ def _places(module: str) -> list[str]:
     return [*(spec.submodule_search_locations or ()), *([spec.origin] if spec.origin else ())]
 
 
-def _sources(*apps: str) -> Iterator[str]:
+def _sources(*apps: str, folders: Iterable[Path] = ()) -> Iterator[str]:
     """The texts of the apps' modules, and then of those modules of the project that they import.
 
     Nothing is imported, because a device can lack packages that only the server needs.
+    folders: also searched, because the project may not be installed.
     """
     roots = [root for app in apps for root in _directories(_package(app))]
+    roots = [*dict.fromkeys([*roots, *folders])]
     waiting = [*product(roots, (app.partition(":")[0] for app in apps))]
     # Imports are not followed into libraries.
     own = [root for root in roots if not root.name.endswith("-packages")]

@@ -6,7 +6,7 @@ import pytest
 
 from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.frameworks import NumPyModel
-from gossipfl.adapters.project import Server, find_project, with_project_settings
+from gossipfl.adapters.project import Server, find_masking, find_project, with_project_settings
 from gossipfl.errors import ConfigError
 
 PROJECT = """
@@ -220,6 +220,9 @@ SUBCLASS = f"class Own({WRAPPER}): ..."
         ({"client_app": "ClientApp(mods=[LocalDpMod(1, 1, 1, 0.1)])"}, ""),
         ({"client_app": "from flwr.client.mod import secagg_mod\nDifferentialPrivacyConfig()"}, ""),
         ({"unused": SUBCLASS}, ""),
+        ({"server_app": f"s = getattr(strategies, '{WRAPPER}')(s)"}, WRAPPER),
+        ({"server_app": f"s = locate('flwr.server.strategy.{WRAPPER}')"}, WRAPPER),
+        ({"server_app": f"'It is simpler than {WRAPPER}'"}, ""),
     ],
 )
 def test_an_app_is_refused_if_its_server_would_protect_the_updates(here, files, named):
@@ -232,4 +235,30 @@ def test_an_app_is_refused_if_its_server_would_protect_the_updates(here, files, 
         assert run_config()
         return
     with pytest.raises(ConfigError, match=f"uses {named}, .* LocalDpMod"):
+        run_config()
+
+
+@pytest.mark.parametrize("folder", ["", "src"])
+def test_a_client_beside_a_project_has_its_protection(here, folder):
+    write(here / folder)
+    (here / folder / "pyproject.toml").rename(here / "pyproject.toml")
+    (here / "beside_moons.py").write_text("class Client: ...")
+    (here / folder / "moons/client_app.py").write_text("ClientApp(mods=[secaggplus_mod])")
+    assert find_masking("beside_moons:Client") == "secaggplus_mod"
+    (here / folder / "moons/server_app.py").write_text(SUBCLASS)
+    with pytest.raises(ConfigError, match=f"uses {WRAPPER}"):
+        run_config("beside_moons:Client")
+
+
+def test_a_client_class_has_the_mods_of_its_project(here):
+    write(here)
+    (here / "moons/client_app.py").write_text("from flwr.client.mod import secaggplus_mod as guard")
+    assert find_masking("moons.task:Client") == "secaggplus_mod"
+
+
+def test_a_strategy_that_a_setting_names_is_found(here):
+    write(
+        here, PROJECT.replace("[tool.flwr.app.config]", f"[tool.flwr.app.config]\ns = '{WRAPPER}'")
+    )
+    with pytest.raises(ConfigError, match=f"uses {WRAPPER}"):
         run_config()
