@@ -63,6 +63,8 @@ async def serve_status(
         with trio.move_on_after(TIMEOUT_S) as patience, suppress(trio.BrokenResourceError):
             goes_on = await admit(stream)
             while goes_on and (request := await _read_line(stream, REQUEST_BYTES_MAX)):
+                if patience.cancel_called:  # the client gets no answer, and so sends it again
+                    return
                 goes_on = await _answer_one(stream, request, queries, patience)
 
     with listener.socket:

@@ -77,6 +77,25 @@ async def test_a_program_asks_a_restarted_node_exactly_once(path):
     assert answers == [0, 1]
 
 
+async def test_a_request_in_the_last_moment_of_an_idle_connection_is_not_carried_out(
+    path, nursery, monkeypatch, mock_clock
+):
+    """It would get no answer, so the program would send it again."""
+    read_line, calls = status._read_line, []
+
+    async def read_late(*arguments):
+        line = await read_line(*arguments)
+        mock_clock.jump(status.TIMEOUT_S)
+        return line
+
+    monkeypatch.setattr(status, "_read_line", read_late)
+    await nursery.start(serve_status, path, {"status": lambda: calls.append(1) or {}})
+    async with stream_to(path) as stream:
+        await stream.send_all(b'{"get": "status", "again": true}\n')
+        assert await stream.receive_some() == b""
+    assert not calls
+
+
 async def test_the_node_closes_a_connection_that_has_not_asked_for_more(serving):
     async with stream_to(serving) as stream:
         await stream.send_all(b'{"get": "status"}\n')
