@@ -3,7 +3,6 @@
 import math
 from collections.abc import Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
-from threading import Lock
 from typing import Any, Final
 
 import numpy as np
@@ -59,7 +58,7 @@ class RunningMeans:
                 self._devices.popitem()
             if name not in self._devices:
                 is_first = not self._devices
-                self._devices[name] = self if is_first else RunningMeans(self._schema, Lock())
+                self._devices[name] = self if is_first else RunningMeans(self._schema, self._lock)
             return self._devices[name]
 
     def suits(self, schema: Schema) -> bool:
