@@ -491,7 +491,7 @@ def _group(group: GroupStatus | None) -> Lines:
         return [("group", " ".join(explain_status(group)))]
     names = (f"{name} (host)" if name == group.host else name for name in group.members)
     text = f"{', '.join(names)}; {group.sums:,} sums of masked updates since the start"
-    return [("group", f"{text}. {explain_idle(group.idle)}" if group.idle else text)]
+    return [("group", f"{text}. {explain_idle(group)}" if group.idle else text)]
 
 
 def _pace(status: NodeStatus) -> Lines:

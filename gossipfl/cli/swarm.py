@@ -197,8 +197,9 @@ def command(
     own = OwnClasses.of(
         cluster.scheme, options.selection, None if options.with_seed else options.rule
     )
-    cluster = app.protect(cluster)
-    _check_options(options, cluster, own)
+    with app.naming_mod(cluster):
+        cluster = app.protect(cluster)
+        _check_options(options, cluster, own)
     cluster = own.with_scheme(cluster)
     check({"swarm"} | (features_of(spec) & {"environment"}))
     size = options.group_size
@@ -256,7 +257,7 @@ def command(
                 member.arguments += ["--settle-s", str(APP_SETTLE_S)]
         links = "groups" if cluster.secure_aggregation else options.topology or "random links"
         title = f"{nodes} nodes, {links}{' and a seed' if options.with_seed else ''}"
-        result, _, _ = trio.run(
+        result, views, _ = trio.run(
             run_swarm,
             swarm,
             work.scores,
@@ -271,6 +272,9 @@ def command(
         )
         study = baselines.run(result) if baselines else None
         _write(result, work, study, options)
+    if not any(view.status.job.rounds for view in views):
+        reasons = "; ".join([*result.describe_groups(), *result.warnings])
+        raise click.ClickException(f"no node has made a round. {reasons}".strip())
     if study is not None and study.failed:
         raise click.ClickException("; ".join(map(": ".join, study.failed.items())))
 

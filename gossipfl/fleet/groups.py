@@ -1,6 +1,6 @@
 """What people read about a device's group, in clusters with secure aggregation."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import Final
 
 from attrs import Factory, frozen
@@ -19,6 +19,7 @@ _LEAVE_OUT: Final = (
     f"devices: {_WITHOUT}."
 )
 _ENOUGH: Final = f"If fewer than {SIZE_MIN} devices remain, admit another one first."
+_FOR_TABLES: Final = ", and a table needs about 25 in a cluster that began without --like"
 # What is the case, and what to do.
 _STATES: Final = {
     "none": (
@@ -53,8 +54,8 @@ _REASONS: Final = {
     "other_group": ("does not run this group", "`gossipfl status` on {} says why."),
     "no_rows": (
         "has too few labelled rows",
-        f"Give {{}} more labelled rows: a device trains on at least {COUNT_MIN}, and needs about "
-        f"25 in a cluster that began without --like. {_LEAVE_OUT}",
+        f"Give {{}} more labelled rows: a device trains on at least {COUNT_MIN}{_FOR_TABLES}. "
+        f"{_LEAVE_OUT}",
     ),
     "no_budget": (
         "has used up the privacy budget of its rows",
@@ -122,13 +123,15 @@ class GroupStatus:
     sums: int
     is_only: bool
     adds_noise_alone: bool = False
+    is_app: bool = False
     idle: list[str] = Factory(list)
     unlabelled: list[str] = Factory(list)
 
 
-def explain_idle(names: Sequence[str]) -> str:
+def explain_idle(group: GroupStatus) -> str:
     return (
-        f"The group trains without {join(names)}, which had too few labelled rows. With about 25, "
+        f"The group trains without {join(group.idle)}, which had too few labelled rows. "
+        f"With {COUNT_MIN if group.is_app else 'about 25'}, "
         "a device takes part once each other member has a tenth more rows, or after "
         f"{_REGROUP}, which could expose it."
     )
@@ -138,9 +141,10 @@ def explain_status(group: GroupStatus) -> tuple[str, str]:
     """The same on the device itself, which also knows why it refuses a group."""
     if group.problem:
         return f"It refuses its group: {group.problem}.", ""
-    return explain_group(
+    text, advice = explain_group(
         group.state, group.waits_for.items(), adds_noise_alone=group.adds_noise_alone
     )
+    return text, advice.replace(_FOR_TABLES, "") if group.is_app else advice
 
 
 def group_problem(group: GroupStatus | None) -> str | None:

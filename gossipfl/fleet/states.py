@@ -134,7 +134,7 @@ _TROUBLES: Final = {
     Trouble.DATA_LOST: _troubled("Its data cannot be read.", SENTENCES["data.lost"].advice),
     Trouble.TRAINING: _troubled(
         "Its training fails.",
-        "Read `gossipfl journal` there. For wrong values in a file, see `gossipfl data show`.",
+        "`gossipfl journal` there has the error.",
     ),
     Trouble.DISK: _troubled("Its disk accepts no data.", SENTENCES["state.refused"].advice),
     Trouble.GROUP: GROUP,

@@ -3,7 +3,11 @@
 Clusters are steady where a test counts rounds, or compares the frames of two runs.
 """
 
+import os
+import subprocess
+import sys
 from functools import partial
+from pathlib import Path
 
 import attrs
 import numpy as np
@@ -17,6 +21,7 @@ from gossipfl.cluster.arrays import ArraySpec
 from gossipfl.cluster.groups import terms_of
 from gossipfl.cluster.manifest import decode_manifest
 from gossipfl.errors import ConfigError, RemoteProtocolError, TrainingFailed
+from gossipfl.fleet.groups import group_problem
 from gossipfl.learning.models.sizes import APP_PARAMETERS_MAX
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.invitations.terms import read_terms
@@ -238,6 +243,28 @@ async def test_a_long_epoch_adds_no_rounds_to_the_others(autojump_clock, tmp_pat
         assert host.status()["rounds"] == group_of(host)["sums"]
 
 
+@pytest.mark.parametrize("reason", ["no_rows", "fails"])
+@pytest.mark.parametrize("has_trained", [False, True])
+async def test_all_members_say_at_once_why_their_group_waits(
+    autojump_clock, tmp_path, reason, has_trained
+):
+    cluster = cluster_of(tmp_path, [60, 60, 60])
+    devices = host, _, faulty = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        if has_trained:
+            await form_groups(cluster, devices)
+        client_of(faulty).rows = 5 if reason == "no_rows" else "a wrong value"
+        if not has_trained:
+            await host.running.take_release(cluster.grouping(1, devices))
+        await waits_for(devices, {faulty.name: reason}, within_s=15)
+        await until(lambda: host.status()["state"] != "training", within_s=5)
+        assert "25" not in group_problem(host.running.context.progress.group)
+        client_of(faulty).rows = 60
+        await more_sums(devices, within_s=200)
+        assert {group_of(each)["state"] for each in devices} == {"training"}
+
+
 async def test_a_lone_node_with_rounds_ends_with_the_reason(autojump_clock, tmp_path):
     cluster = cluster_of(tmp_path, [60], rounds=2)
     with pytest.RaisesGroup(
@@ -328,7 +355,7 @@ def test_groups_replace_flowers_secure_aggregation(flwr, tmp_path, monkeypatch, 
     mods = {
         "plus": "mod.secaggplus_mod",
         "older": "mod.secagg_mod",
-        "hidden": "getattr(mod, 'secaggplus_mod')",
+        "hidden": "getattr(mod, 'secaggplus' + '_mod')",
     }
     (tmp_path / f"masked_{name}.py").write_text(MASKED % mods[name])
     monkeypatch.chdir(tmp_path)
@@ -343,6 +370,45 @@ def test_groups_replace_flowers_secure_aggregation(flwr, tmp_path, monkeypatch, 
     unprotected = attrs.evolve(manifest, secure_aggregation=False)
     with pytest.raises(ConfigError, match=r"uses secagg\w*_mod, but cluster lab is without"):
         make_learner(unprotected, source, NodeContext(0, {}, {}))
+
+
+@pytest.mark.parametrize("command", ["swarm 3", "cluster create lab"])
+def test_a_conflict_names_the_mod_and_no_option_that_was_not_given(tmp_path, command):
+    (tmp_path / "guarded.py").write_text(
+        "from numpy_app import client_fn\nMODS = ['secaggplus_mod']\n"
+    )
+    words = f"{command} --numpy-client guarded:client_fn --trust open"
+    done = run_gossipfl(words, tmp_path)
+    assert "this app's secaggplus_mod cannot be combined with --trust open" in done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("rows", "reason"), [("5", "waits for node-2 (no rows)"), ("1 / 0", "ZeroDivisionError")]
+)
+def test_a_swarm_without_a_round_fails_with_the_reason(tmp_path, rows, reason):
+    (tmp_path / "lacking.py").write_text(
+        "import numpy_app\n"
+        "class Client(numpy_app.Client):\n"
+        "    def __init__(self, context):\n"
+        "        self.number = context.node_config['partition-id']\n"
+        "        super().__init__(self.number, 3)\n"
+        "    def fit(self, arrays, config):\n"
+        f"        return arrays, {rows} if self.number == 2 else 100, {{}}\n"
+    )
+    done = run_gossipfl("swarm 3 --numpy-client lacking:Client --secure-aggregation", tmp_path)
+    assert done.returncode == 1
+    assert "no node has made a round" in done.stderr.splitlines()[-1]
+    assert reason in done.stderr.splitlines()[-1]
+    assert "learning rate" not in done.stdout + done.stderr
+
+
+def run_gossipfl(words, folder):
+    paths = {"PYTHONPATH": str(Path(__file__).with_name("examples")), "HOME": str(folder)}
+    command = [sys.executable, "-m", "gossipfl", *words.split()]
+    return subprocess.run(
+        command, capture_output=True, text=True, check=False, cwd=folder, env=os.environ | paths
+    )
 
 
 def test_a_workflow_gives_the_first_weights(flwr, tmp_path, monkeypatch):

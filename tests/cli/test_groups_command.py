@@ -212,7 +212,6 @@ def test_what_does_not_combine_is_refused_with_its_reason(ok, refused):
         ((*SMALL, "--trust", "open"), "poisoned update"),
         ((*SMALL, "--show-predictions"), "predictions reveal"),
         ((*CREATE, "--anomalies", "--show-predictions"), "predictions reveal"),
-        ((*CREATE, "--sklearn", "some:app"), "another framework"),
         ((*CREATE, "--features", "16001", "--linear"), "do not fit into a message"),
     ):
         assert reason in refused(*arguments)

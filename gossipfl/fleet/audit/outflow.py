@@ -223,4 +223,7 @@ def list_outflow(
         counts_days = flow.item == "row count" and protection.privacy.has_days
         what = _DAY_COUNT if counts_days else flow.what
         found.append(Outflow(what=what, to=flow.to, leaves=leaves, form=form))
+    if known.get(Need.APP, True):
+        what = "An app's metrics other than loss and accuracy, and its trained arrays of integers"
+        found.append(Outflow(what=what, to="other members", leaves=False, form="never"))
     return found

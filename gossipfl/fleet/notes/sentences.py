@@ -304,7 +304,7 @@ SENTENCES: Final[dict[str, Sentence]] = {
     "training.resumed": Sentence("Training resumed."),
     "training.diverged": _problem(
         "Training gave unusable values: {error}.",
-        "Look for wrong values in the data with `gossipfl data show`.",
+        "Look for wrong values in the rows. For those of --data, use `gossipfl data show`.",
         solved_by=(ROUND,),
     ),
     "training.useless": Sentence("The app's evaluation showed that {error}."),

@@ -121,6 +121,10 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
             self._measured_exchanges = self._mixer.applied
             await self._try_to_measure()
 
+    def _note_activity(self, *, is_paused: bool) -> None:
+        trains = self._round.trains and not any(self.group.delays())
+        self._progress.state = "training" if trains else "following"
+
     async def _watch_chance(self) -> None:
         if self._replica.rounds:  # otherwise the group waits, and the status says why
             await super()._watch_chance()

@@ -336,15 +336,18 @@ class GroupService:
         if seat == roles.seat:
             return self.delay
         has_other_host = roles.host is not None and not roles.hosts
+        # Only a host has links to all seats.
+        source = seat if roles.host is None or roles.hosts else roles.host
         if not self.round.waits:
             if seat in self._needed and roles.link_to(seat) not in self._mesh.living:
                 return Delay.UNREACHABLE
             if not (self.round.sums and has_other_host):
-                return Delay.NONE  # other links may still be on their way
+                # Other links may still be on their way. An app's long patience is for silence.
+                state = roles.mates.get(source)
+                is_app = self.terms.has_epochs
+                return _announced_delay(state, seat) if state and is_app else Delay.NONE
         if roles.host is None and seat > roles.seat:
             return Delay.NONE
-        # Only a host has links to all seats.
-        source = seat if roles.host is None or roles.hosts else roles.host
         mate = roles.mate(source)
         if mate is not None and mate not in self._mesh.living:
             return Delay.UNREACHABLE
@@ -392,7 +395,7 @@ class GroupService:
             state = "refused"
         elif self.round.seat is None:
             state = "other" if self._number else "none"
-        elif self.round.waits or (self.round.sums and waits_for):
+        elif self.round.waits or (waits_for and (self.round.sums or self.terms.has_epochs)):
             state = "waiting"
         else:
             state = "training" if self.round.sums else "forming"
@@ -406,6 +409,7 @@ class GroupService:
             sums=self.round.sums,
             is_only=roles.is_only,
             adds_noise_alone=self._context.agreement.adds_noise_alone,
+            is_app=self.terms.has_epochs,
             idle=self._idle_names(),
             unlabelled=self._unlabelled_names(),
         )

@@ -20,6 +20,7 @@ from gossipfl.lab.swarm.member import Member
 from gossipfl.lab.swarm.record import Point, Recorder, Result, list_absent, means_by_rows
 from gossipfl.lab.swarm.swarm import Swarm
 from gossipfl.learning.divergence import LASTING
+from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.runtime.eventlog import former_log
 from gossipfl.transports.fault_scripts.events import (
     Clock,
@@ -125,7 +126,7 @@ async def run_swarm[T](
                 warn(f"left out, because {error}")
             nursery.start_soon(run_script, swarm, script, arguments, report)
             rounds = 0
-            moved_s = start_s
+            moved_s = free_s = start_s
             while True:
                 await trio.sleep(POLL_S)
                 # Before the views, which would lack a node that starts later.
@@ -147,7 +148,11 @@ async def run_swarm[T](
                 if still_s >= FAILING_S and len(failing) == len(views):
                     raise TrainingFailed(f"all nodes fail; {failing[0]}")
                 waits = any(_waits(view, has_epochs=is_app) for view in views)
-                is_stuck = still_s >= STUCK_S and waits
+                if is_app and not waits:  # the time of a long epoch is no wait
+                    free_s = trio.current_time()
+                is_stuck = waits and min(still_s, trio.current_time() - free_s) >= STUCK_S
+                if is_app and is_done and not is_stuck:
+                    is_stuck = _cannot_begin(views, has_lost_nodes=bool(swarm.left_out))
                 has_converged = absences.are_all_gone or convergence.reached(online)
                 if (has_converged and is_done) or is_stuck:
                     absences.end()
@@ -197,6 +202,19 @@ def _waits(view: View, *, has_epochs: bool) -> bool:
     if group is None or group.state != "waiting":
         return False
     return not has_epochs or bool({*group.waits_for.values()} - {"silent"})
+
+
+def _cannot_begin(views: Sequence[View], *, has_lost_nodes: bool) -> bool:
+    """Whether each group of an app lacks a node, or has too few with rows."""
+    present = {view.status.name for view in views}
+    for group in (view.status.job.group for view in views):
+        if group is None or group.sums or not group.members:
+            return False
+        with_rows = [name for name in group.members if group.waits_for.get(name) != "no_rows"]
+        is_incomplete = has_lost_nodes and not present.issuperset(group.members)
+        if len(with_rows) >= SIZE_MIN and not is_incomplete:
+            return False
+    return True
 
 
 async def run_script(

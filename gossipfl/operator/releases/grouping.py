@@ -221,7 +221,7 @@ def describe_unlabelled(groups: Groups, names: Collection[str], *, allows_idle: 
         if lacking and not (allows_idle and may_sum(len(group), len(lacking))):
             sentences.append(
                 f"group {number} cannot train while there are too few labelled rows on "
-                f"{join(lacking)}. Give each about 25, or choose other groups."
+                f"{join(lacking)}. Give each more, or choose other groups."
             )
     return sentences
 

@@ -81,6 +81,11 @@ def test_a_setting_decides_if_it_is_known_and_is_named_otherwise():
     assert form("State, ", SUMMED, {Need.MQTT: False})[::2] == (False, "only with --mqtt")
 
 
+def test_the_metrics_and_integers_of_an_app_stay_on_the_device():
+    for protection in (SUMMED, Protection()):
+        assert form("An app's metrics", protection, {Need.APP: True})[::2] == (False, "never")
+
+
 def test_a_release_is_listed_with_its_name_and_its_readers():
     names = {("alarms", ""): "the state of alarms"}
     released = Protection(secure_aggregation=True, released=frozenset(names))
