@@ -3,6 +3,10 @@
 Each node publishes count, mean and variance of its own readings, without faults. These moments
 spread by gossip as a grow-only set. Each node combines the entries that it has, so nodes with
 equal entries use exactly the same scale.
+
+Push-sum averaging would reveal less about each node, but it needs every message to arrive, and
+never gives identical results. With sums along a tree, no node could leave out a faulty sensor or
+replace an old entry.
 """
 
 import hashlib
