@@ -1,4 +1,9 @@
-"""The features of windows of fast signals. docs/design/signals.md says what each part is for.
+"""The features of windows of fast signals.
+
+A dense layer cannot recognise a wave whose phase changes, so the features do not depend on the
+phase. docs/reference/signals.md says what each part is for. The course is the cepstrum on a time
+axis that advances with loudness, so that silence around a word hardly counts. The patterns follow
+MiniRocket (Dempster et al. 2021, arXiv:2012.08791).
 
 Every feature is a continuous function of the readings, and every logarithm has a floor above the
 rounding noise of float32. So other implementations agree closely, also on silence and pure tones.

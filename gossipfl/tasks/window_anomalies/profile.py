@@ -1,7 +1,12 @@
 """What is normal on one device, and how far a window is from it.
 
 A machine has modes, such as off, slow and fast. Three detectors compare a window with each mode,
-and the mode that fits best counts. docs/design/signals.md gives the reasons.
+and the mode that fits best counts. With a single mean and variance, the difference between off and
+on would hide every fault.
+
+OVERALL is the best single detector on real recordings. BAND finds a whistle, which moves only one
+feature. KNOCKS finds the early damage of a bearing, which adds little energy. The discount is at
+most a half, because a fault can also lie in the directions that the autoencoder reproduces.
 """
 
 from collections.abc import Callable
