@@ -11,7 +11,7 @@
  *
  * It needs the header of a cluster that `gossipfl device cluster` has created. A forecast begins as
  * zeros. To keep it during deep sleep, place it into memory that survives (RTC_DATA_ATTR).
- * docs/reference/chip-forecasts.md describes the examples that it makes. */
+ * docs/reference/firmware.md describes the calls, and which readings are left out. */
 #ifndef GFL_FORECAST_H
 #define GFL_FORECAST_H
 

@@ -1,6 +1,8 @@
 """Makes the examples of microcontrollers/firmware/src/forecast.c from a whole log.
 
-docs/reference/chip-forecasts.md has the rules, and that file the reasons for the constants.
+A linear model predicts the change over the horizon, from the recent readings and from the changes
+at this time on earlier days. Readings are scaled by their typical change, so that a room and a
+boiler can share one model. That file has the reasons for the constants.
 """
 
 from typing import Final
