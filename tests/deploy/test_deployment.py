@@ -121,7 +121,7 @@ def test_a_device_is_installed_by_ssh_runs_as_a_service_and_is_updated(on_comput
     # Like Raspberry Pi OS, it then has only an older Python, without pip.
     on_computer("ssh pi@kitchen sudo rm /usr/local/bin/python3.14", prepare)
     assert "which the package has" in on_computer(install, f"scp {READINGS} pi@kitchen:")
-    card, reset = commands_of("one-image.md#a-memory-card")
+    card, reset = commands_of(f"{PAGE}#a-memory-card")
     on_device(card.partition("\nscp ")[0], "gossipfl service remove node")
 
     log = on_device(
@@ -183,10 +183,10 @@ def in_image(image: str, folder: Path, *commands: str) -> str:
 
 
 @needs_system(DEBIAN, "podman")
-def test_the_images_of_both_guides_are_built_and_their_node_joins(with_podman, tmp_path_factory):
+def test_the_images_of_the_guide_are_built_and_their_node_joins(with_podman, tmp_path_factory):
     home, files = map(tmp_path_factory.mktemp, ("home", "files"))
     (containers,) = commands_of(f"{PAGE}#containers")
-    containerfile, copies = commands_of("one-image.md#a-container")
+    containerfile, copies = commands_of(f"{PAGE}#a-container")
     (home / "Containerfile").write_text(containerfile)
     arguments = json.loads(containerfile.partition("\nCMD ")[2])
     compose = commands_of(f"{PAGE}#with-prometheus-and-grafana")[0]

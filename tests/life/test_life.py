@@ -20,7 +20,7 @@ from tests.life.events import EXCHANGED, invite, join
 from tests.loopback.computers import until
 from tests.manual.pages import typed_lines
 
-PAGE = Path(__file__).parents[2] / "docs/guides/life.md"
+PAGE = Path(__file__).parents[2] / "docs/guides/cluster.md"
 # Later events meet what earlier ones have left: an old backup, a far site, a chip.
 ORDER = (
     *("service", "backup", "key on a laptop", "change the model", "replace the first device"),
@@ -32,7 +32,8 @@ ORDER = (
 def read_commands() -> dict[str, list[str]]:
     """Those of each event on the page. Capitals stand for any value."""
     commands = {}
-    for section in PAGE.read_text().split("\n## ")[1:]:
+    _, life = PAGE.read_text().split("\n## The life of a cluster\n")
+    for section in life.split("\n### ")[1:]:
         heading, _, text = section.partition("\n")
         lines = typed_lines(text.partition("```console")[0])  # tests/manual runs those examples
         assert lines, f"{heading} has no commands"

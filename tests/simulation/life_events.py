@@ -1,4 +1,4 @@
-"""The events of docs/guides/life.md in virtual time, for a cluster that its first device has made.
+"""The events of docs/guides/cluster.md in virtual time, for a cluster that a device has made.
 
 They call what the commands call. tests/life types the commands themselves.
 """

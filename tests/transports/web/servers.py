@@ -1,4 +1,4 @@
-"""Real web servers on loopback, configured as in docs/guides/reverse-proxy.md."""
+"""Real web servers on loopback, configured as in docs/guides/networks.md."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from typing import Final
 
 from tests.equipment.mosquitto import Certificates, free_port
 
-GUIDE: Final = Path(__file__).parents[3] / "docs" / "guides" / "reverse-proxy.md"
+GUIDE: Final = Path(__file__).parents[3] / "docs" / "guides" / "networks.md"
 # Debian installs nginx in a folder that is on the path of root only.
 PROGRAMS: Final = {
     "nginx": shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin"),
