@@ -1,4 +1,4 @@
-"""Exported models run with the programs in docs/guides/export.md."""
+"""Exported models run with the programs in docs/guides/exports.md."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ import pytest
 
 from tests.examples.conftest import EXAMPLES, Run
 
-GUIDE = (EXAMPLES.parent / "docs" / "guides" / "export.md").read_text()
+GUIDE = (EXAMPLES.parent / "docs" / "guides" / "exports.md").read_text()
 TRAIN = "gossipfl train --data readings.csv --target activity --output my.model"
 
 

@@ -34,7 +34,7 @@ BOOSTER_FLEETS = range(PLAIN_FLEETS, PLAIN_FLEETS + len(BOOSTERS))
 # A device's error may be this many times that alone, or that which `compare` has promised.
 FACTOR = 1.3
 # For classes, the head's noise blurs sharp borders, which can cost this share of the rows.
-# docs/design/learning.md describes that limit.
+# docs/design/own-model.md describes that limit.
 BLURRED = 0.05
 # `compare` tests on 100 rows, whose errors differ by chance: by this factor, or this share of rows.
 CHANCE = 1.2

@@ -1,4 +1,12 @@
-"""The answerer that a node has published. Any thread may use it while it is the present one."""
+"""The answerer that a node has published. Any thread may use it while it is the present one.
+
+A row takes about a microsecond of arithmetic, and a thread switch a hundred times as long. So
+`Node.ask` answers in the caller's thread, with this snapshot. If the snapshot is stale, the request
+goes to the node's thread, which publishes a new one. Each `learn` withdraws all snapshots before it
+replies, so that all threads see its lessons. It renews only those that were asked since the last
+lesson, so a program that only teaches pays for none. These answers count towards the limit of
+requests, because they hold Python's global lock like the node's own.
+"""
 
 from collections.abc import Callable
 from typing import Final

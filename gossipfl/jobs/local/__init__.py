@@ -2,5 +2,5 @@
 
 `definer.py` decides whether there is one, and with which columns; `proposing.py` finds them.
 `rows.py` reads the rows a second time, and `learner.py` updates the own model on its own clock.
-`service.py` runs these. Nothing here sends a message. docs/design/local-learning.md explains why.
+`service.py` runs these. Nothing here sends a message. docs/design/own-model.md explains why.
 """

@@ -2,5 +2,5 @@
 
 `fitting.py` is the method, and `twin.py` applies it without the cluster. `ensemble.py` mixes these
 and other candidates, and `training.py` decides when a node fits them again.
-docs/design/learning.md explains them.
+docs/design/own-model.md explains them.
 """

@@ -1,4 +1,4 @@
-"""The quick layer, which corrects a model with each labelled row. See docs/design/quick-layer.md.
+"""The quick layer, which corrects a model with each labelled row. See docs/design/own-model.md.
 
 layer         keeps the newest lessons, and decides when the candidates learn them again
 lessons       their table, and the rows that were only taught again

@@ -3,5 +3,5 @@
 A device divides its rows into groups (grouping.py), and describes each by a normal distribution
 (summary.py). These summaries travel (encoding.py), and outlive their rows (memory.py). Each node
 selects those that its own rows do not cover (coverage.py), moves them to its own level and draws
-rows from them (drawing.py). docs/design/rehearsal.md has the reasons.
+rows from them (drawing.py). docs/design/own-model.md has the reasons.
 """

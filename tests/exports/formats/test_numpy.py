@@ -1,4 +1,4 @@
-"""NPZ files give the same outputs with the program in docs/guides/export.md."""
+"""NPZ files give the same outputs with the program in docs/guides/exports.md."""
 
 import io
 
