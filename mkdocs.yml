@@ -54,68 +54,39 @@ nav:
       - guides/three-models.md
       - Examples: repository/examples/README.md
       - glossary.md
-      - terms.md
   - Guides:
       - Tasks and models:
+          - guides/compare.md
           - guides/models.md
           - guides/history.md
-          - Vibration, sound and motion: guides/signals.md
-          - Pictures: guides/pictures.md
-          - guides/cameras.md
-          - guides/anomaly-detection.md
-          - guides/labels.md
+          - guides/signals.md
+          - guides/anomalies.md
           - guides/forecasting.md
           - guides/reinforcement.md
-          - guides/tasks.md
           - guides/thermostat.md
-          - guides/compare.md
-          - guides/quality.md
-          - guides/export.md
-          - guides/privacy.md
-          - guides/secure-aggregation.md
-          - guides/frameworks.md
+          - guides/calls.md
+          - guides/exports.md
       - Sensors:
           - sources/README.md
-          - sources/serial.md
-          - sources/programs.md
-          - sources/microphones.md
           - sources/mqtt.md
-          - sources/clusters.md
           - sources/home-assistant.md
+          - sources/serial.md
           - sources/modbus.md
           - sources/opcua.md
           - sources/cameras.md
-          - sources/machines.md
-          - sources/recording.md
-          - sources/replacing.md
+          - sources/microphones.md
+          - sources/programs.md
       - Operation:
-          - guides/devices.md
-          - guides/differences.md
-          - guides/life.md
-          - guides/join-files.md
+          - guides/cluster.md
           - guides/deployment.md
-          - guides/one-image.md
-          - guides/machines.md
+          - guides/networks.md
           - guides/page.md
-          - guides/fleet.md
-          - guides/watch.md
-          - guides/predictions.md
-          - guides/calls.md
           - guides/alarms.md
-          - guides/releases.md
-          - guides/seeds.md
-          - guides/reverse-proxy.md
-          - guides/secret-scanning.md
-          - guides/audit.md
-      - Microcontrollers:
-          - guides/microcontrollers.md
-          - guides/firmware.md
-          - guides/gateways.md
+          - guides/protections.md
+          - guides/chips.md
       - Research:
-          - guides/simulation.md
-          - guides/topologies.md
-          - guides/swarms.md
-          - guides/own-algorithm.md
+          - guides/experiments.md
+          - guides/frameworks.md
           - guides/plugins.md
   - Reference:
       - Interfaces:
@@ -123,56 +94,33 @@ nav:
           - reference/settings.md
           - reference/conflicts.md
           - reference/python.md
-          - reference/python-options.md
           - reference/calls.md
-          - reference/results.md
-          - reference/apps.md
-          - reference/plugins.md
           - reference/events.md
           - reference/mqtt.md
-      - Data:
+          - reference/apps.md
+          - reference/plugins.md
+          - reference/simulation.md
+      - Data and models:
           - reference/files.md
-          - reference/records.md
-          - reference/columns.md
           - reference/sensors.md
-          - reference/recordings.md
-          - reference/streams.md
-          - reference/pictures.md
-      - Tasks and models:
+          - reference/signals.md
           - reference/models.md
-          - reference/predictions.md
-          - reference/trust.md
           - reference/anomalies.md
-          - reference/window-anomalies.md
-          - reference/labels.md
           - reference/reinforcement.md
           - reference/exports.md
-          - reference/simulation.md
       - Operation:
           - reference/node.md
-          - reference/clusters.md
-          - reference/definitions.md
-          - reference/differences.md
-          - reference/invitations.md
-          - reference/systems.md
-          - reference/signed.md
-          - reference/summaries.md
+          - reference/cluster.md
           - reference/page.md
           - reference/alarms.md
-          - reference/privacy.md
-          - reference/secure-aggregation.md
-      - Microcontrollers:
+          - reference/protections.md
           - reference/firmware.md
-          - reference/chip-forecasts.md
           - reference/device-protocol.md
       - Security:
           - repository/SECURITY.md
-          - security/members.md
+          - security/threats.md
           - security/keys.md
           - security/protections.md
-          - security/privacy.md
-          - security/monitoring.md
-          - security/chips.md
       - Project:
           - reference/upgrading.md
           - repository/CHANGELOG.md
@@ -180,51 +128,21 @@ nav:
       - design/README.md
       - repository/ARCHITECTURE.md
       - repository/CONTRIBUTING.md
-      - Learning:
-          - design/data.md
-          - design/learning.md
-          - design/local-learning.md
-          - design/quick-layer.md
-          - design/rehearsal.md
-          - Fast signals: design/signals.md
-          - design/anomalies.md
-          - Labelled faults: design/teaching.md
-          - Forecasting: design/forecasts.md
-          - Reinforcement learning: design/reinforcement.md
-          - Differential privacy: design/privacy.md
-          - Secure aggregation: design/secure-aggregation.md
-      - Protocols:
-          - design/exchange.md
-          - design/membership.md
-          - Seed nodes: design/seeds.md
-          - design/releases.md
-          - design/definitions.md
-          - design/gateway.md
-      - Implementation:
-          - design/calls.md
-          - design/storage.md
-          - design/kernels.md
-          - design/performance.md
-          - design/libraries.md
-          - design/rejected.md
+      - design/exchange.md
+      - design/membership.md
+      - design/definitions.md
+      - design/own-model.md
+      - design/anomalies.md
+      - design/privacy.md
+      - design/secure-aggregation.md
+      - design/storage.md
+      - design/kernels.md
+      - design/rejected.md
   - Measurements:
       - measurements/README.md
       - measurements/fleets.md
-      - measurements/calls.md
-      - measurements/tables.md
-      - Vibration, sound and motion: measurements/signals.md
-      - measurements/pictures.md
-      - Anomaly detection: measurements/anomaly-detection.md
-      - Labelled faults: measurements/teaching.md
-      - Forecasting: measurements/forecasting.md
-      - measurements/reinforcement.md
+      - measurements/tasks.md
       - measurements/traffic.md
-      - measurements/apps.md
-      - Differential privacy: measurements/privacy.md
-      - Secure aggregation: measurements/secure-aggregation.md
-      - measurements/attacks.md
-      - Microcontrollers: measurements/microcontrollers.md
-      - measurements/interfaces.md
+      - measurements/protections.md
       - measurements/speed.md
-      - measurements/simulation.md
-      - Gossip schemes: measurements/gossip.md
+      - measurements/devices.md
