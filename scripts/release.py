@@ -21,7 +21,7 @@ VERSION: Final = r"(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)"
 VERSIONED: Final = {
     "CITATION.cff": "^version: ",
     "deploy/home-assistant/gossipfl/config.yaml": "^version: ",
-    "docs/guides/audit.md": "terms, gossipfl ",
+    "docs/guides/protections.md": "terms, gossipfl ",
     "gossipfl/__init__.py": '^__version__ = "',
     "gossipfl/microcontrollers/firmware/idf_component.yml": '^version: "',
     "gossipfl/microcontrollers/firmware/library.json": '^  "version": "',

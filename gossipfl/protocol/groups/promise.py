@@ -18,7 +18,7 @@ for the others, of which there are at least three.
 | its schedule is ahead of one that was reset | All count the same rounds: `joint`. |
 | its rows are in the sums of another task too | Each task sums its own half: `half_for`. |
 
-The limits are in docs/reference/secure-aggregation.md.
+The limits are in docs/reference/protections.md.
 
 Each seat writes a `Pledge` into its nonce. The call that begins a session has all nonces, and the
 masks depend on that call. So a host can change a pledge only for all seats alike.

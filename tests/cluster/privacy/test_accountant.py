@@ -67,7 +67,7 @@ def test_the_best_attack_is_chance_without_a_budget_and_certain_with_an_endless_
 
 @pytest.mark.parametrize("epsilon", [1, 3, 8])
 def test_the_guide_has_the_bounds_for_a_blank_and_between_two_contents(epsilon):
-    guide = (Path(__file__).parents[3] / "docs/guides/privacy.md").read_text()
+    guide = (Path(__file__).parents[3] / "docs/guides/protections.md").read_text()
     mu = mu_of(epsilon)
     of_blank = round(100 * best_attack(mu, 0.01))
     of_content = round(100 * best_attack(2 * mu, 0.01))

@@ -280,7 +280,7 @@ def test_a_further_task_learns_a_lesson_only_on_the_day_of_its_twin(arrival_s, c
 def test_one_day_changes_later_ones_only_if_fine_readings_recur_without_times(
     rng, is_timed, changed
 ):
-    """docs/security/privacy.md names this limit: such readings look like stored rows."""
+    """docs/security/protections.md names this limit: such readings look like stored rows."""
 
     def teach(row, time_s):
         return mark(row, time_s, time_s if is_timed else None, given=row)
