@@ -14,11 +14,12 @@ from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from tests.examples.conftest import EXAMPLES, Run
 from tests.manual.pages import DOCS, blocks, typed_lines
 
-GUIDE = DOCS / "guides/own-algorithm.md"
+GUIDE = DOCS / "guides/experiments.md"
+SECTION = GUIDE.read_text("utf-8").partition("## Your own gossip algorithm")[2]
 
 
 def command_with(text: str) -> str:
-    (line,) = (each for each in typed_lines(GUIDE.read_text("utf-8")) if text in each)
+    (line,) = (each for each in typed_lines(SECTION) if text in each)
     return line
 
 
@@ -32,7 +33,8 @@ def write_class(name: str, folder: Path) -> str:
 
 def test_the_guide_shows_the_code_of_the_example() -> None:
     code = next(block.text for block in blocks(GUIDE) if block.language == "python")
-    assert (EXAMPLES / "own_selection.py").read_text().endswith(code)
+    example = (EXAMPLES / "own_selection.py").read_text()
+    assert "".join(example.split()).endswith("".join(code.split()))  # the guide has shorter lines
 
 
 @pytest.mark.long

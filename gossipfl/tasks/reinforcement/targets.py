@@ -1,4 +1,20 @@
-"""What the value of a step's action should be. docs/design/reinforcement.md gives the reasons."""
+"""What the value of a step's action should be.
+
+Two actions often differ by 1 % of their values, which is less than the error of a small network.
+These techniques enlarge that difference, or remove noise from it:
+
+- Reward centring (arXiv:2405.09999) subtracts a constant from all values. Each node has its own,
+  so nodes with different returns can share one model.
+- Rewards are scaled, so that one learning rate suits all sizes.
+- Advantage learning (arXiv:1512.04860) lowers the targets of actions that are not the best.
+- A state at a time limit gets the mean value (arXiv:1712.00378). 0 would be noise for a model
+  that cannot see the time.
+- A multi-step return ends at a random action, as in Watkins's Q(lambda), unless episodes can end
+  early. Then the safe states have nearly equal optimal values, and the network's errors would
+  steer to the edge of the safe region.
+
+The targets move with the model, so earlier gradients would mislead a control variate.
+"""
 
 from collections.abc import Callable
 from typing import Final
