@@ -1,6 +1,5 @@
-"""Prints the options of the Python API: `keywords` for editors, or `page` for the manual."""
+"""Prints gossipfl/api/keywords.py: the options of the Python API, for editors."""
 
-import sys
 from collections import defaultdict
 from pathlib import Path
 from typing import Literal, get_args, get_origin
@@ -17,12 +16,6 @@ MODULE_HEAD = '''"""The options of the public names, for editors and type checke
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from typing import Any, Literal, TypedDict'''
-PAGE_HEAD = """# Options in Python
-
-The [functions and classes](python.md) take these keywords beside their own arguments.
-`Node` takes [the settings of a node](settings.md).
-The estimators take the options of `simulate`.
-`scripts/reference` makes this page from the code."""
 
 
 def group_options(names: list[str]) -> dict[tuple[str, ...], dict[str, Field]]:
@@ -75,16 +68,5 @@ def print_class(name: str, bases: list[str], fields: dict[str, Field]) -> None:
     print("\n".join(f"    {key}: {type_of(field)}" for key, field in fields.items()) or "    pass")
 
 
-def print_page() -> None:
-    print(PAGE_HEAD)
-    for takers, fields in group_options([name for name in SPECS if name.islower()]).items():
-        print(f"\n## {', '.join(f'`{name}`' for name in takers)}\n")
-        print("| keyword | default | |\n| --- | --- | --- |")
-        for key, field in fields.items():
-            default = "" if field.default in (None, (), "") else f"`{field.default!r}`"
-            meaning = help_of(field).replace("|", "\\|")
-            print(f"| `{key}` | {default} | {meaning} |")
-
-
 if __name__ == "__main__":
-    {"keywords": print_keywords, "page": print_page}[sys.argv[1]]()
+    print_keywords()

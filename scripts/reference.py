@@ -9,28 +9,44 @@ import attrs
 from gossipfl.cli import node
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.protection import RELEASABLE, Protection
-from gossipfl.common.options import flag_of
+from gossipfl.common.options import FLAGS, flag_of, options_of
 from gossipfl.config import KEYS, NodeConfig
+from gossipfl.data.format import FileFormat
 from gossipfl.fleet.audit.outflow import FLOWS, Flow, Need
+from gossipfl.lab.spec import SimulationSpec
 from gossipfl.microcontrollers.gateway.settings import AGENT_KEYS, GatewayConfig
 from gossipfl.node.seeding import NODE_KEYS
+from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.tasks.conflicts import ABSENT, CONFLICTS, label
-from gossipfl.tasks.spec import ClusterSpec
+from gossipfl.tasks.sensitivity import Sensitivity
+from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 
 HEAD = """# Settings
 
-A setting is a flag of a command, such as `--interval-s 2`, or a key of its TOML file
-(`--config FILE`), such as `interval_s = 2`. Flags override the file. If the file has a list
-for a setting, the flag replaces that whole list, and the command prints the entries that it
-ignores. If these can hold secrets, it prints only their number.
-A node can also [save its flags](node.md#saved-settings).
-`scripts/reference` makes this page from the code.
+This page lists the settings of nodes, models and simulations. `scripts/reference` makes it from
+the code.
 
-The first sections are settings of `gossipfl node`. [Seeds](#seeds) and [gateways](#gateways) take
-some of them, and have others of their own. All nodes of a cluster share the settings of its
-[messages](#messages-of-a-cluster).
+The flag `--interval-s 2` is `interval_s = 2` in a TOML file (`--config FILE`), and `interval_s=2`
+in [Python](python.md). A row gives the key or keyword only where it does not follow this rule.
+Flags override the file, and replace its lists. A node can also
+[save its flags](node.md#saved-settings).
+
+The sections before [Seeds](#seeds) are for `gossipfl node` and `gossipfl.Node`.
 """
+MODELS_INTRO = (
+    "For the commands that make a model, and for `read`, `train`, `compare_devices`, `replay`, "
+    "`simulate` and `compare` in Python. These and `load` also take the settings for "
+    "[files](#how-files-are-written)."
+)
+TRAINING_INTRO = (
+    "For `gossipfl train`, and for `train` and `compare_devices` in Python. They and `replay` "
+    "also take the settings for [anomaly detection](#anomaly-detection)."
+)
+MESSAGES_INTRO = "For `gossipfl cluster create`, `swarm` and simulations."
+SIMULATIONS_INTRO = (
+    "For `gossipfl simulate`, and for `simulate`, `compare` and the estimators in Python."
+)
 CONFLICTS_HEAD = """# Features that do not combine
 
 The main features combine as follows, however a cluster began. All take invitations.
@@ -39,7 +55,7 @@ The main features combine as follows, however a cluster began. All take invitati
 | --- | --- | --- | --- | --- |
 | classes or values | yes | yes | yes | yes |
 | anomaly detection | yes, without help from siblings | no | yes | no |
-| forecasts | yes | no | yes | no; [chips have their own](chip-forecasts.md) |
+| forecasts | yes | no | yes | no; [chips have their own](firmware.md#forecasts) |
 | secure aggregation | | yes | yes, with `mean` | only with `--start` or `--standardise none` |
 | differential privacy | yes | | yes | no |
 
@@ -59,8 +75,8 @@ CONFLICT_SECTIONS = {
     "impossible": (
         "Each of these other features contradicts those after its colon, within one model. "
         "So `train` and `simulate` refuse `--anomalies` with `--target` or `--ahead`, while "
-        "`node`, `cluster create` and `cluster define` make [two tasks](../guides/tasks.md) of "
-        "them."
+        "`node`, `cluster create` and `cluster define` make "
+        "[two tasks](../guides/cluster.md#several-tasks) of them."
     ),
     "not built": "These are refused only because no code combines them yet.",
 }
@@ -74,18 +90,28 @@ def print_settings() -> None:
     print(HEAD)
     fields = {name: each for name, each in attrs.fields_dict(NodeConfig).items() if name in KEYS}
     print_sections(fields, {**node.SECTIONS, node.REST: ()}, node.REST)
-    print("## Seeds\n\nSettings of `gossipfl seed`.\n")
-    print_table(attrs.fields_dict(CoordinatorSettings))
-    print(f"It also takes these settings of a node: {listed(NODE_KEYS)}.\n")
-    print("## Gateways\n\nSettings of `gossipfl gateway run`.\n")
-    print_table(attrs.fields_dict(GatewayConfig))
-    print(f"It also takes these settings of a node: {listed(AGENT_KEYS)}.\n")
-    print("## Messages of a cluster\n")
-    print("Options of `gossipfl cluster create`, `swarm` and `simulate`.\n")
-    print("| option | default | |\n| --- | --- | --- |")
-    for name in SHARED:
-        field = attrs.fields_dict(ClusterSpec)[name]
-        print(f"| `{flag_of(name)}` | {default(field)} | {meaning(field)} |")
+    seed_intro = f"For `gossipfl seed`, which also takes a node's {listed(NODE_KEYS)}."
+    print_section("Seeds", seed_intro, attrs.fields_dict(CoordinatorSettings))
+    gateway_intro = f"For `gossipfl gateway run`, which also takes a node's {listed(AGENT_KEYS)}."
+    print_section("Gateways", gateway_intro, attrs.fields_dict(GatewayConfig))
+
+    model = other_than(options_of(ModelSpec), options_of(FileFormat))
+    print_section("Models and training", MODELS_INTRO, model)
+    training = other_than(options_of(TrainSpec), options_of(ModelSpec, Sensitivity))
+    print_section("Training on one computer", TRAINING_INTRO, training)
+    messages = {name: attrs.fields_dict(ClusterSpec)[name] for name in SHARED}
+    print_section("Messages of a cluster", MESSAGES_INTRO, messages)
+    simulation = other_than(options_of(SimulationSpec), options_of(ModelSpec) | messages)
+    print_section("Simulations", SIMULATIONS_INTRO, simulation)
+
+
+def other_than(fields: Fields, printed: Fields) -> Fields:
+    return {name: field for name, field in fields.items() if name not in printed}
+
+
+def print_section(heading: str, intro: str, fields: Fields) -> None:
+    print(f"## {heading}\n\n{intro}\n")
+    print_table(fields)
 
 
 def print_conflicts() -> None:
@@ -159,23 +185,30 @@ def outflow_cell(flow: Flow, protection: Protection) -> str:
 
 
 def print_table(fields: Fields) -> None:
-    """Key, default and help of each setting."""
-    print("| key | default | |\n| --- | --- | --- |")
+    """Flag, default and help of each setting."""
+    print("| setting (default) | meaning |\n| --- | --- |")
     for name, field in fields.items():
-        print(f"| `{name}` | {default(field)} | {meaning(field)} |")
+        print(f"| {names_of(name)}{default(field)} | {meaning(field)} |")
     print()
 
 
 def listed(names: Iterable[str]) -> str:
-    return ", ".join(f"`{name}`" for name in names)
+    return ", ".join(f"`{flag_of(name)}`" for name in names)
+
+
+def names_of(name: str) -> str:
+    """The flag, and the key if it does not follow from the flag."""
+    return f"`{flag_of(name)}`, key `{name}`" if name in FLAGS else f"`{flag_of(name)}`"
 
 
 def default(field: attrs.Attribute[object]) -> str:
-    """The default as in TOML, or an empty text."""
+    """The default in brackets, or an empty text."""
     value = field.default
-    if value in (None, ()):
+    if value in (None, (), "", attrs.NOTHING) or value is False:
         return ""
-    return f"`{str(value).lower() if isinstance(value, bool) else value}`"
+    if isinstance(value, tuple):
+        value = ",".join(value)
+    return " (on)" if value is True else f" (`{value}`)"
 
 
 def meaning(field: attrs.Attribute[object]) -> str:

@@ -11,12 +11,11 @@ import pytest
 import gossipfl
 from gossipfl.api import keywords
 from gossipfl.api.signatures import further_options
-from gossipfl.common.options import options_of
+from gossipfl.common.options import flag_of, options_of
 from gossipfl.config import KEYS
 from gossipfl.lab.spec import SimulationSpec
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.sensitivity import Sensitivity
-from scripts.python_options import print_page
 from tests.lab.gains.device_files import home, write_table
 
 OPTIONS = {
@@ -61,10 +60,11 @@ def test_the_type_hints_of_a_public_name_and_its_methods_can_be_evaluated(name):
             typing.get_type_hints(method)
 
 
-def test_the_reference_has_the_options_of_the_specs(capsys):
-    print_page()
-    page = Path(__file__).parents[2] / "docs/reference/python-options.md"
-    assert capsys.readouterr().out == page.read_text("utf-8"), "run scripts/reference"
+@pytest.mark.parametrize("name", OPTIONS)
+def test_the_reference_has_all_options(name):
+    page = (Path(__file__).parents[2] / "docs/reference/settings.md").read_text("utf-8")
+    options = further_options(name, getattr(gossipfl, name))
+    assert not [key for key in options if f"| `{flag_of(key)}`" not in page]
 
 
 def test_errors_have_public_names(tmp_path):
