@@ -1,9 +1,6 @@
 """The examples of docs/reference/python.md run, one after the other."""
 
-import re
-import textwrap
 from functools import partial
-from pathlib import Path
 from unittest.mock import create_autospec
 
 import pytest
@@ -13,9 +10,9 @@ from gossipfl.cli.main import gossipfl as command
 from gossipfl.node.device import take_join_file
 from gossipfl.protocol.security.identity import encode_public
 from gossipfl.runtime.state.home import Home
+from tests.manual.pages import DOCS, blocks
 
-PAGE = Path(__file__).parents[2] / "docs" / "reference" / "python.md"
-BLOCK = re.compile(r"(?:^(?:    .*)?\n)+", re.MULTILINE)
+PAGE = DOCS / "reference/python.md"
 HERE = {"listen": "127.0.0.1:0", "mdns": False, "interval_s": 0.01, "settle_s": 0.0}
 
 
@@ -41,14 +38,14 @@ def home(tmp_path, monkeypatch, rooms):
 @pytest.mark.long
 @pytest.mark.usefixtures("home")
 def test_examples_run(tmp_path, monkeypatch):
-    first, *blocks = [text for text in BLOCK.findall(PAGE.read_text()) if text.strip()]
-    assert len(blocks) == 13
+    first, *others = [block.text for block in blocks(PAGE)]
+    assert len(others) == 10
     names = {}
     with monkeypatch.context() as patched:  # it is for a device that is in no cluster
         patched.setattr(gossipfl, "Node", partial(gossipfl.Node, tmp_path / "new"))
-        exec(textwrap.dedent(first), names)
+        exec(first, names)
     names["node"].stop()
-    for text in blocks:
-        exec(compile(textwrap.dedent(text), str(PAGE), "exec"), names)
+    for text in others:
+        exec(compile(text, str(PAGE), "exec"), names)
     assert names["model"].classes
     assert names["attacked"].score > 0.3
