@@ -1,10 +1,9 @@
 """The benchmarks of each subject.
 
-A subject has one name for its command scripts/bench/NAME, which is a link to `run`, its folder
-scripts/bench/subjects/NAME and its page docs/measurements/NAME.md. The command runs the benchmark
-that its first argument names, or else the one with the subject's name. A new benchmark needs an
-entry in SUBJECTS. docs/measurements/README.md lists those whose names differ from their
-subjects'.
+A subject has one name for its command scripts/bench/NAME, which is a link to `run`, and its folder
+scripts/bench/subjects/NAME. The command runs the benchmark that its first argument names, or else
+the one with the subject's name. A new benchmark needs an entry in SUBJECTS, and one in
+docs/measurements/README.md beside the page with its results.
 
 Modules are imported only when they run, so that a benchmark needs no packages of the others.
 """
@@ -144,7 +143,7 @@ def choose(link: str, words: list[str]) -> tuple[str, list[str]]:
     if link in names:
         return link, words
     print(f"usage: scripts/bench/{link} {{{','.join(names)}}} [OPTION...]", file=sys.stderr)
-    print(f"docs/measurements/{link}.md has their results.", file=sys.stderr)
+    print("docs/measurements/README.md says where their results are.", file=sys.stderr)
     sys.exit(0 if "--help" in words else 2)
 
 

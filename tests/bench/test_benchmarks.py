@@ -68,13 +68,11 @@ def test_a_name_that_is_gone_is_found_in_functions_and_texts():
     assert gone == {("gossipfl", "gone"), ("gossipfl.gone", "name")}
 
 
-def test_the_command_the_folder_and_the_page_of_a_subject_share_its_name():
+def test_the_command_and_the_folder_of_a_subject_share_its_name():
     commands = {path.name for path in BENCH.iterdir() if path.is_symlink()}
     folders = {path.name.replace("_", "-") for path in (BENCH / "subjects").iterdir()}
-    pages = {path.stem for path in PAGES.glob("*.md")}
     assert commands == set(SUBJECTS)
     assert folders == set(SUBJECTS)
-    assert pages - {"README"} == set(SUBJECTS)
 
 
 def test_the_code_of_a_benchmark_is_in_the_folder_of_its_subject():
@@ -87,10 +85,15 @@ def test_the_code_of_a_benchmark_is_in_the_folder_of_its_subject():
             assert exists(f"scripts.bench.subjects.{module}", function)
 
 
-def test_the_index_lists_each_benchmark_that_has_a_name_of_its_own():
+def test_the_index_lists_each_benchmark_beside_the_page_that_names_its_command():
     index = (PAGES / "README.md").read_text()
-    listed = re.findall(r"^\| `(scripts/bench/[\w -]+)` \|", index, re.MULTILINE)
-    assert listed == [command_of(name) for name in SUBJECT_OF if name not in SUBJECTS]
+    listed = []
+    for page, names in re.findall(r"^\| \[.+\]\((\w+\.md)\) \| (.+) \|$", index, re.MULTILINE):
+        text = (PAGES / page).read_text()
+        commands = [f"scripts/bench/{name}" for name in re.findall(r"`(.+?)`", names)]
+        assert [command for command in commands if f"`{command}" not in text] == [], page
+        listed += commands
+    assert sorted(listed) == sorted(map(command_of, SUBJECT_OF))
 
 
 def test_the_first_word_chooses_a_benchmark_of_the_subject(capsys):

@@ -1,4 +1,4 @@
-"""The pretrained network, on the real pictures that docs/measurements/pictures.md describes."""
+"""The pretrained network, on the real pictures that docs/measurements/tasks.md describes."""
 
 import os
 import re

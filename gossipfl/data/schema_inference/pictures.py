@@ -17,7 +17,7 @@ from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.schema_inference.recordings import FolderProposal, aim_of, describe_aim
 from gossipfl.data.transforms.picture_inputs import Kind, PictureInputs
 
-# Chosen by cross-validation; see docs/measurements/pictures.md.
+# Chosen by cross-validation; see docs/measurements/tasks.md.
 SIDES: Final[dict[Kind, int]] = {"pretrained": 224, "patches": 128, "pixels": 32}
 PICTURES_ADVISED: Final = 5
 

@@ -1,6 +1,6 @@
 """What the defaults learn from folders of pictures: alone, from few, without labels, in a mesh.
 
-GOSSIPFL_PICTURES names a folder with the sets that docs/measurements/pictures.md describes.
+GOSSIPFL_PICTURES names a folder with the sets that docs/measurements/tasks.md describes.
 """
 
 import os

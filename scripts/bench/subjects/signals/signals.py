@@ -5,8 +5,9 @@ X_train and X_test [windows, rows, channels], the class numbers y_train and y_te
 group_train, the node of each window. The included smartwatches are always measured. Without a
 folder, two signals are simulated.
 
-Data sets count as kept back, unless settings were chosen with them: these are four of the eight
-sets of docs/measurements/signals.md, and those in a folder with the name `tuning`.
+Data sets count as kept back, unless settings were chosen with them: these are arrows, digits,
+gearbox and muscles, and those in a folder with the name `tuning`. docs/measurements/tasks.md
+credits the sets.
 """
 
 import argparse
