@@ -25,7 +25,7 @@ ROOT: Final = Path(__file__).parents[1]
 CODE_COLUMNS: Final = 82  # longer lines scroll sideways on the site
 RUNS_MIN: Final = 5  # behind each timing of the README, and the demo
 SEEDS_MIN: Final = 3  # behind each of its claims on fleets
-FLEET_PAGES: Final = "docs/measurements/fleets.md", "docs/measurements/privacy.md#real-fleets"
+FLEET_PAGES: Final = "docs/measurements/fleets.md", "docs/measurements/protections.md#real-fleets"
 FLEET_SUBJECT: Final = re.compile(r"\b(?:fleets|measured devices|newcomers|worse than alone)\b")
 _COUNT: Final = r"(?:\d+|one|two|three|four|five|six|seven|eight|nine|ten|eleven|twelve)"
 AMOUNT: Final = re.compile(
@@ -231,7 +231,7 @@ def test_only_one_guide_teaches_clusters_without_a_first_node():
     teaching += [ROOT / "README.md", ROOT / "docs/README.md"]
     command = re.compile(r"cluster\s+(create|admit)\b")
     found = [title(page) for page in teaching if command.search(page.read_text())]
-    assert found == ["docs/guides/join-files.md"], "use a first node and invitations"
+    assert found == ["docs/guides/cluster.md"], "use a first node and invitations"
 
 
 def test_code_blocks_of_the_readme_and_its_links_have_a_language_and_fit_the_page():

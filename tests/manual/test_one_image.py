@@ -19,10 +19,11 @@ from gossipfl.fleet.notes.sentences import SENTENCES
 from tests.cli.test_invite import PATIENCE_S, node, patient_queries, rows  # noqa: F401
 from tests.manual.pages import DOCS, blocks, join_continued
 
+SECTIONS = "invite-the-batch", "a-memory-card", "a-container", "if-a-member-was-copied"
 INVITE, CARD, RESET, CONTAINERFILE, CONTAINER, MEND, MEND_CONTAINER = (
     join_continued(block.text).strip()
-    for block in blocks(DOCS / "guides/one-image.md")
-    if block.language != "console"
+    for block in blocks(DOCS / "guides/deployment.md")
+    if block.language != "console" and block.section.partition("#")[2] in SECTIONS
 )
 YEAR_S = 365 * 86_400
 BOOT = """

@@ -27,17 +27,12 @@ TAUGHT: Final = [block for page in TEACHING for block in blocks(page)]
 # The sections with `text` blocks, and why no test of some seconds can produce them.
 NOT_PRODUCED: Final = {
     "guides/alarms.md#what-happened": "an alarm that lasts for ten minutes",
-    "guides/alarms.md#silence": "silence begins 2 minutes after the start, at the earliest",
     "guides/alarms.md#messages": "messages about events that last for up to a day",
-    "guides/anomaly-detection.md#anomaly-detection": "three moments of a node's first days",
-    "guides/anomaly-detection.md#lasting-changes": "a change that has lasted for a day",
-    "guides/anomaly-detection.md#other-machines": "three machines, after minutes of learning",
-    "guides/differences.md#questions": "the second node of a cluster",
-    "guides/machines.md#several-machines-on-one-device": "a page, after minutes of learning",
-    "guides/microcontrollers.md#an-esp32-with-the-arduino-ide": "a board's serial monitor",
-    "guides/microcontrollers.md#check-your-board": "a board's serial monitor",
+    "guides/anomalies.md#anomaly-detection": "three moments of a node's first days",
+    "guides/anomalies.md#lasting-changes": "a change that has lasted for a day",
+    "guides/anomalies.md#other-machines": "three machines, after minutes of learning",
+    "guides/chips.md#an-esp32-with-the-arduino-ide": "a board's serial monitor",
     "guides/models.md#own-models": "a node of a cluster, after minutes of learning",
-    "guides/privacy.md#new-rows-bring-new-budget": "a device after several batches",
     "tutorial.md#1-start-the-rooms": "needs a broker: tests/examples compares it",
 }
 # The first words of indented blocks, which have only commands.
@@ -73,10 +68,10 @@ PROGRAMS: Final = {
 # Long training magnifies differences in rounding, to tenths of a point. The figures of these
 # sections are those of compiled code with 256-bit vectors. Other processors compare the words.
 DEPEND_ON_ROUNDING: Final = {
-    "guides/own-algorithm.md#simulate-it",
-    "guides/seeds.md#fewer-bytes",
-    "guides/simulation.md#simulation",
-    "guides/simulation.md#compare-algorithms",
+    "guides/experiments.md#simulate-it",
+    "guides/networks.md#fewer-bytes",
+    "guides/experiments.md#simulation",
+    "guides/experiments.md#compare-algorithms",
     "measurements/traffic.md#gossip-and-fedavg",
 }
 ROUNDS_ALIKE: Final = not (DISABLED or MISSING) and fitting()[:1] == ("x86-64-v3",)
@@ -163,9 +158,7 @@ def test_the_curve_of_the_readme_is_drawn_from_the_measured_command() -> None:
 
 
 def test_each_command_behind_a_prompt_is_run() -> None:
-    needing_sensors = {DOCS / "sources/README.md", DOCS / "sources/clusters.md"}
-    pages = set(DOCS.rglob("*.md")) - needing_sensors
-    text = "".join(page.read_text("utf-8") for page in pages)
+    text = "".join(page.read_text("utf-8") for page in DOCS.rglob("*.md"))
     assert sum(map(len, SESSIONS.values())) == len(re.findall(r"(?m)^ *\$ ", text))
 
 
