@@ -195,12 +195,18 @@ def navigation(entry: str | list | dict) -> list[str]:
 def test_the_searches_of_these_tests_find_their_cases():
     """Another layout of the pages must not leave the tests with little to check."""
     text = "".join(page.read_text() for page in MANUAL)
-    assert len(PAGES) > 140
-    assert len(GUIDES) > 30
-    assert len(LINK.findall(text)) > 1250
+    assert len(PAGES) > 80
+    assert len(GUIDES) > 18
+    assert len(LINK.findall(text)) > 1000
     assert len(FILE.findall(text)) > 250
     assert sum(len(examples(page)) for page in MANUAL) > 250
     assert sum(len(mentions(page)) for page in MANUAL) > 450
+
+
+def test_the_manual_stays_short():
+    texts = [page.read_text() for page in ROOT.glob("docs/**/*.md")]
+    assert len(texts) <= 90, "give each subject one guide and one reference page"
+    assert sum(len(text.split()) for text in texts) <= 130_000, "cut before you add"
 
 
 def test_every_page_is_in_the_navigation_of_the_site():
