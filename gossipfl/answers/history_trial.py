@@ -6,7 +6,8 @@ A ridge regression misses some of the largest gains, so the test fits the models
 
 import itertools
 import statistics
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import numpy as np
@@ -22,14 +23,18 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.history import describe_span
 from gossipfl.data.transforms.pipeline import prepare
 from gossipfl.data.transforms.targets import from_scale
+from gossipfl.errors import DataError
 from gossipfl.learning.own.history import History
 from gossipfl.learning.own.twin import fit_twin
 from gossipfl.learning.report import label_probabilities, probabilities
 from gossipfl.learning.trainer.model_rows import model_rows
+from gossipfl.learning.trainer.training import TrainingDiverged
 
 # The fewest labelled rows for a test, and the most that it uses.
 ROWS_MIN: Final = 150
 ROWS_MAX: Final = 1200
+# The newest rows of a log, or lessons, that are read for it.
+NEWEST_ROWS: Final = 30_000
 # With more columns, the model would have too many inputs to learn from so few rows.
 COLUMNS_MAX: Final = 48
 # Each stretch between two of these shares of the rows is predicted from all rows before it.
@@ -39,27 +44,35 @@ RATIO_MAX: Final = 0.9
 # Errors below this share of the targets' variance differ by the chance of training.
 FLOOR: Final = 0.001
 
+# A half-life, and the raw, labelled rows of one device with these means, in the order of time.
+Sample = tuple[float, Dataset]
+
 
 @frozen
 class HistoryGain:
-    """ratios: `find_ratio` of each device that has tested these means, at least one."""
+    """votes: the half-life and `_find_ratio` of each device that has tested, at least one."""
 
-    half_life_s: float
-    ratios: Sequence[float]
+    votes: Sequence[tuple[float, float]]
+
+    @property
+    def half_life_s(self) -> float:
+        """That of the middle device."""
+        return statistics.median_low(half_life_s for half_life_s, _ in self.votes)
+
+    @property
+    def ratio(self) -> float:
+        """The one that most of the devices reach."""
+        return statistics.median_high(ratio for _, ratio in self.votes)
 
     @property
     def is_clear(self) -> bool:
         """Whether most of the devices gain clearly."""
-        return 2 * self._gaining > len(self.ratios)
-
-    @property
-    def _gaining(self) -> int:
-        return sum(ratio <= RATIO_MAX for ratio in self.ratios)
+        return self.ratio <= RATIO_MAX
 
     @property
     def share(self) -> float:
         """The part of the error that history removes, on the middle device."""
-        return 1 - statistics.median(self.ratios)
+        return 1 - statistics.median(ratio for _, ratio in self.votes)
 
     def describe(self) -> str:
         """A clause with the finding."""
@@ -67,22 +80,37 @@ class HistoryGain:
         if not self.is_clear:
             return f"{means} do not clearly lower the error on later rows"
         found = f"{means} lower the error on later rows by {100 * self.share:.0f} %"
-        count = len(self.ratios)
-        return found if count == 1 else f"{found} ({self._gaining} of {count} tested devices gain)"
+        count = len(self.votes)
+        gaining = sum(ratio <= RATIO_MAX for _, ratio in self.votes)
+        return found if count == 1 else f"{found} ({gaining} of {count} tested devices gain)"
 
 
 def can_try(manifest: Manifest) -> bool:
     """Whether evidence can give this model inputs from history."""
     schema = manifest.schema
     is_narrow = schema.present_width <= COLUMNS_MAX
-    return schema.can_have_history and is_narrow and is_table(manifest) and not manifest.privacy
+    return schema.lacks_history and is_narrow and is_table(manifest) and not manifest.privacy
 
 
-def find_ratio(manifest: Manifest, half_life_s: float, rows: Dataset) -> float | None:
-    """The error with history, divided by that without. None if the rows cannot tell.
+def find_gain(
+    manifest: Manifest, samples: Iterable[Sample], *, confirms: bool = False
+) -> HistoryGain | None:
+    """None if no device can tell. It blocks.  confirms: a gain has to repeat in a second fit."""
+    votes = []
+    for half_life_s, rows in samples:
+        with suppress(DataError, TrainingDiverged):  # training reports it
+            ratio = _find_ratio(manifest, half_life_s, rows)
+            if confirms and ratio and ratio <= RATIO_MAX:
+                # Without the first row, the fits draw other batches.
+                again = _find_ratio(manifest, half_life_s, rows.take(np.arange(1, len(rows))))
+                ratio = again and max(ratio, again)
+            if ratio:
+                votes.append((half_life_s, ratio))
+    return HistoryGain(votes) if votes else None
 
-    rows: raw, in the order of time, and with the inputs of these means.
-    """
+
+def _find_ratio(manifest: Manifest, half_life_s: float, rows: Dataset) -> float | None:
+    """The error with history, divided by that without. None if the rows cannot tell."""
     rows = rows.take(np.arange(0, len(rows), -(-len(rows) // ROWS_MAX)))
     schema = manifest.schema.with_history(half_life_s)
     truth = rows.target_matrix(schema.outputs)

@@ -37,7 +37,7 @@ class Additions:
     texts: those of each input that it does not have yet, the most frequent first.
     ranges: of the targets that have outgrown their scale.
     own_texts: the plain forms of its opaque names, for the device's log. They are not sent.
-    history: for each task that it has tested, the half-life and the result of `find_ratio`. None
+    history: for each task that it has tested, the half-life and `HistoryGain.ratio`. None
         does not show that the device can compute running means.
     """
 

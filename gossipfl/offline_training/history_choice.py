@@ -1,23 +1,28 @@
 """Decides by the logs of `train`, `simulate` and `compare` whether their model gets history."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-import numpy as np
 from attrs import evolve
 
-from gossipfl.answers.history_trial import ROWS_MIN, HistoryGain, can_try, find_ratio
+from gossipfl.answers.history_trial import (
+    NEWEST_ROWS,
+    ROWS_MIN,
+    HistoryGain,
+    Sample,
+    can_try,
+    find_gain,
+)
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.builder import ExampleBuilder
-from gossipfl.data.cleaning.timeline import Timeline
 from gossipfl.data.datasets.devices import DeviceRows
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.running_means import find_half_life
+from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.proposal import Proposal
 from gossipfl.errors import DataError
-from gossipfl.learning.trainer.training import TrainingDiverged
 from gossipfl.tasks.manifests import Show
 from gossipfl.tasks.registry import task_of
 
@@ -26,15 +31,6 @@ if TYPE_CHECKING:
 
 # The devices with the most rows are tested. More would seldom change the majority.
 DEVICES_MAX: Final = 7
-# The newest rows of a device that are read for it.
-NEWEST_ROWS: Final = 30_000
-
-
-class Log(NamedTuple):
-    """All rows of one device, also those without a target."""
-
-    timeline: Timeline
-    given: FileFormat
 
 
 class HistoryChoice(NamedTuple):
@@ -57,43 +53,39 @@ class HistoryChoice(NamedTuple):
 
 def choose_history(
     manifest: Manifest,
-    read_logs: Callable[[ExampleBuilder], Sequence[Log]],
+    read_logs: Callable[[ExampleBuilder], Sequence[DeviceRows]],
+    given: FileFormat,
     *,
     is_protected: bool = False,
 ) -> HistoryChoice:
-    """The manifest with inputs from history if most devices gain by them. Raises DataError."""
+    """The manifest with inputs from history if most devices gain by them. Raises DataError.
+
+    given: the format of the devices without their own.
+    """
     if not can_try(manifest):
         return HistoryChoice(manifest)
-    logs = [log for log in read_logs(task_of(manifest.schema).builder) if _is_long(log.timeline)]
-    logs = sorted(logs, key=lambda log: -len(log.timeline.table))[:DEVICES_MAX]
-    half_life_s = find_half_life(log.timeline for log in logs)
+    devices = read_logs(task_of(manifest.schema).builder)
+    devices = sorted(filter(_count_timed, devices), key=_count_timed, reverse=True)[:DEVICES_MAX]
+    half_life_s = find_half_life(each.timeline for each in devices if each.timeline)
     if not half_life_s:
         return HistoryChoice(manifest)
     schema = manifest.schema.with_history(half_life_s)
-    builder = task_of(schema).builder
-    ratios: list[float] = []
-    for timeline, given in logs:
-        count = len(timeline.table)
-        newest = timeline.take(np.arange(count) >= count - NEWEST_ROWS)
-        with suppress(DataError, TrainingDiverged):  # training reports it
-            rows = builder.examples(newest, given).dataset
-            ratios += filter(None, [find_ratio(manifest, half_life_s, rows)])
-    if not ratios:
-        return HistoryChoice(manifest)
-    gain = HistoryGain(half_life_s, ratios)
-    is_used = gain.is_clear and not is_protected
+    gain = find_gain(manifest, _read_samples(devices, schema, given))
+    is_used = gain and gain.is_clear and not is_protected
     return HistoryChoice(evolve(manifest, schema=schema) if is_used else manifest, gain)
 
 
-def logs_of_file(path: Path, given: FileFormat) -> Callable[[ExampleBuilder], list[Log]]:
-    """The argument of `choose_history` for a file or a folder."""
-    return lambda builder: [Log(timeline, given) for timeline in builder.read_logs(path, given)]
+def _read_samples(logs: list[DeviceRows], schema: Schema, given: FileFormat) -> Iterator[Sample]:
+    builder = task_of(schema).builder
+    for log in logs:
+        with suppress(DataError):  # training reports it
+            examples = builder.examples(log.copy_timeline(NEWEST_ROWS), log.format or given)
+            yield schema.history_s, examples.dataset
 
 
-def logs_of_devices(devices: Sequence[DeviceRows], given: FileFormat) -> list[Log]:
-    """given: the format of those without their own."""
-    tables = (each for each in devices if each.examples and each.timeline)
-    return [Log(each.copy_timeline(), each.format or given) for each in tables]
+def read_series(path: Path, given: FileFormat, builder: ExampleBuilder) -> list[DeviceRows]:
+    """The logs for `choose_history`, if the user has not said which rows are of which device."""
+    return [DeviceRows("", None, timeline) for timeline in builder.read_logs(path, given)]
 
 
 class TimesSeen:
@@ -110,5 +102,7 @@ class TimesSeen:
             self._show(proposal)
 
 
-def _is_long(timeline: Timeline) -> bool:
-    return timeline.times is not None and len(timeline.times) >= ROWS_MIN
+def _count_timed(device: DeviceRows) -> int:
+    """Its rows with times, or 0 if they are too few for a test."""
+    times = None if device.timeline is None else device.timeline.times
+    return len(times) if times is not None and len(times) >= ROWS_MIN else 0

@@ -1,6 +1,7 @@
 """The options of single-machine training, for `gossipfl train` and `gossipfl.train`."""
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -79,14 +80,15 @@ class TrainSpec(ModelSpec):
         tell: gets what the test of history has found.
         """
         from gossipfl.exports.model_files import read_model_file
-        from gossipfl.offline_training.history_choice import TimesSeen, choose_history, logs_of_file
+        from gossipfl.offline_training.history_choice import TimesSeen, choose_history, read_series
         from gossipfl.tasks.manifests import DEFAULT_CLUSTER, continued_manifest, make_manifest
 
         if self.start is None:
             seen = TimesSeen(show)
             manifest = make_manifest("baseline", self, like=data, show=seen)
             if self.history is None and seen.has_times and isinstance(data, Path):
-                choice = choose_history(manifest, logs_of_file(data, self.format))
+                read_logs = partial(read_series, data, self.format)
+                choice = choose_history(manifest, read_logs, self.format)
                 manifest = choice.manifest
                 for note in choice.notes:
                     tell(note)

@@ -53,11 +53,12 @@ class DeviceRows:
     problem: str = ""
     format: FileFormat | None = None
 
-    def copy_timeline(self) -> Timeline:
+    def copy_timeline(self, newest: float = np.inf) -> Timeline:
         """For making features, which replaces missing readings in the table's own arrays."""
         assert self.timeline is not None
-        table = self.timeline.table
-        return attrs.evolve(self.timeline, table=table.take(np.arange(len(table))))
+        count = len(self.timeline.table)
+        timeline = self.timeline.take(np.arange(count) >= count - newest)
+        return attrs.evolve(timeline, table=timeline.table.take(np.arange(len(timeline.table))))
 
     def read_again(self, builder: ExampleBuilder, given: FileFormat) -> DeviceRows:
         """With the examples of another schema of the same columns.  given: the usual format."""

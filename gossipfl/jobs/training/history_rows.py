@@ -1,17 +1,12 @@
-"""Tests on the rows of a node's machines whether running means would lower the error."""
+"""Reads the rows of a node's machine with which it tests running means."""
 
 import math
-import statistics
-from collections.abc import Sequence
-from contextlib import suppress
 from functools import reduce
-from typing import Final
 
 import numpy as np
 from attrs import evolve
 
-from gossipfl.answers.history_trial import RATIO_MAX, ROWS_MAX, ROWS_MIN, HistoryGain, find_ratio
-from gossipfl.cluster.manifest import Manifest
+from gossipfl.answers.history_trial import NEWEST_ROWS, ROWS_MAX, ROWS_MIN, Sample
 from gossipfl.common.arrays import Float64Array
 from gossipfl.data.cells.wallclock import usual_step
 from gossipfl.data.dataset import Dataset, are_lessons, is_time, joined_rows, moments_of_rows
@@ -22,16 +17,9 @@ from gossipfl.data.transforms.history import half_life_for
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError, StateError
 from gossipfl.jobs.training.training_data import TrainingData
-from gossipfl.learning.trainer.training import TrainingDiverged
 from gossipfl.sources.folder import Folder
 from gossipfl.sources.source import Source
 from gossipfl.sources.training_rows import TrainingRows
-
-# The newest rows of a log, or lessons, that are read again.
-NEWEST_ROWS: Final = 30_000
-
-# A half-life, and the labelled rows of one machine with these means, in the order of time.
-Sample = tuple[float, Dataset]
 
 
 def read_sample(inputs: TrainingData, machine: str, schema: Schema) -> Sample | None:
@@ -84,22 +72,3 @@ def _read_log(source: Folder | None, scale: Scale | None) -> Recent | None:
     reader = Source(source.recording, source.schema, source.format)
     times = reader.history(scale, 0).times
     return None if times is None else reader.history(scale, NEWEST_ROWS * usual_step(times))
-
-
-def find_gain(manifest: Manifest, samples: Sequence[Sample]) -> HistoryGain | None:
-    """That of the middle machine, or None if none can tell. It blocks."""
-    found = []
-    for half_life_s, rows in samples:
-        with suppress(TrainingDiverged):
-            ratio = find_ratio(manifest, half_life_s, rows)
-            # A node tests again and again, so a lucky fit would switch history on in the end.
-            # Without the first row, the fits draw other batches.
-            if ratio and ratio <= RATIO_MAX:
-                again = find_ratio(manifest, half_life_s, rows.take(np.arange(1, len(rows))))
-                ratio = again and max(ratio, again)
-            if ratio:
-                found.append((ratio, half_life_s))
-    if not found:
-        return None
-    ratio, half_life_s = statistics.median_high(found)
-    return HistoryGain(half_life_s, [ratio])

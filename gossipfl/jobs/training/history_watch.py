@@ -51,8 +51,9 @@ async def watch_history(context: JobContext, model: NodeModel) -> None:
 async def _test(
     context: JobContext, manifest: Manifest, inputs: TrainingData, machines: list[str]
 ) -> None:
-    from gossipfl.answers.history_trial import can_try  # it must not delay the first round
-    from gossipfl.jobs.training.history_rows import find_gain, read_sample
+    # These must not delay the first round.
+    from gossipfl.answers.history_trial import HistoryGain, can_try, find_gain
+    from gossipfl.jobs.training.history_rows import read_sample
 
     if not can_try(manifest):
         return
@@ -60,7 +61,10 @@ async def _test(
     samples = [sample for read in reads if (sample := await inputs.glance(read))]
     # The samples are small copies, so training goes on meanwhile.
     run = run_abandonable if has_threads(context.run_blocking) else context.run_blocking
-    gain = await run(find_gain, manifest, samples)
+    # A node tests again and again, so a lucky fit would switch history on in the end.
+    gain = await run(partial(find_gain, manifest, samples, confirms=True))
+    # A device has one vote, which is that of most of its machines.
+    gain = gain and HistoryGain([(gain.half_life_s, gain.ratio)])
     former = context.progress.history
     context.progress.history = gain
     if gain is not None and (former is None or former.is_clear != gain.is_clear):

@@ -33,7 +33,7 @@ from gossipfl.errors import ConfigError, DataError, TooFewRows
 from gossipfl.lab.gains.devices import find_devices, manifest_of_fleet
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import DEVICES_MIN, FleetScreen
-from gossipfl.offline_training.history_choice import HistoryChoice, choose_history, logs_of_devices
+from gossipfl.offline_training.history_choice import HistoryChoice, choose_history
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.tasks.conflicts import check, features_of
 from gossipfl.tasks.holdout import LAST_QUARTER, SUCCESSIVE, Holdout, Stretch
@@ -106,8 +106,10 @@ def read_fleet(
     manifest, devices, notes = read_whole_devices(data, column, spec)
     history = HistoryChoice(manifest)
     if spec.history is None and not cluster.privacy:
-        logs = logs_of_devices(devices, spec.format)
-        history = choose_history(manifest, lambda _: logs, is_protected=cluster.secure_aggregation)
+        is_protected = cluster.secure_aggregation
+        history = choose_history(
+            manifest, lambda _: devices, spec.format, is_protected=is_protected
+        )
     if history.manifest is not manifest:
         manifest = history.manifest
         builder = task_of(manifest.schema).builder

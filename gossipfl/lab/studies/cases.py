@@ -14,7 +14,6 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.class_files import shared_name
 from gossipfl.common.options import flag_of, options_of, shared_values
 from gossipfl.common.plugins import Given
-from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.datasets.devices import device_files, joined_devices, read_devices
 from gossipfl.data.datasets.groups import Groups, read_groups
@@ -41,13 +40,7 @@ from gossipfl.lab.spec import PRIVATE_ROUNDS, ROUNDS, SimulationSpec
 from gossipfl.lab.studies.devices import holdout_of, manifest_of_devices, notes_on_rows
 from gossipfl.lab.studies.screening import Usable, screen_groups
 from gossipfl.lab.studies.traces import read_trace
-from gossipfl.offline_training.history_choice import (
-    Log,
-    TimesSeen,
-    choose_history,
-    logs_of_devices,
-    logs_of_file,
-)
+from gossipfl.offline_training.history_choice import TimesSeen, choose_history, read_series
 from gossipfl.protocol.compression.plugin import check_own_codec
 from gossipfl.protocol.gossip.allowance import Limits
 from gossipfl.protocol.gossip.selection import RANDOM, SELECTIONS
@@ -153,18 +146,13 @@ def _manifest(spec: SimulationSpec) -> Manifest:
         manifest = manifest_of_devices("simulation", data, column, learning, spec.cluster, seen)
     if learning.history is not None or not seen.has_times:
         return manifest
-    choice = choose_history(manifest, partial(_read_logs, spec), is_protected=manifest.has_groups)
+    assert isinstance(data, Path)
+    given = spec.learning.format
+    by_group = partial(read_devices, data, column=spec.rows.group, given=given)
+    read_logs = by_group if spec.rows.partition == "by-group" else partial(read_series, data, given)
+    choice = choose_history(manifest, read_logs, given, is_protected=manifest.has_groups)
     note_once(str(data), *choice.notes)
     return choice.manifest
-
-
-def _read_logs(spec: SimulationSpec, builder: ExampleBuilder) -> list[Log]:
-    data = spec.rows.source
-    given = spec.learning.format
-    if spec.rows.partition == "by-group":
-        return logs_of_devices(read_devices(data, builder, spec.rows.group, given), given)
-    assert isinstance(data, Path)
-    return logs_of_file(data, given)(builder)
 
 
 def _are_devices(spec: SimulationSpec, schema: Schema) -> bool:

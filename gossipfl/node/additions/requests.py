@@ -141,7 +141,7 @@ class Requests(Topic):
         self._drop_outdated()
         if not (self._by_author or any(each.is_clear for each in gains.values())):
             return None
-        return {name: (x.half_life_s, round(x.ratios[0], 2)) for name, x in gains.items()}
+        return {name: (x.half_life_s, round(x.ratio, 2)) for name, x in gains.items()}
 
     @property
     def _published(self) -> Additions:

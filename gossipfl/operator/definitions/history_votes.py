@@ -1,6 +1,5 @@
 """Gives a task running means if most devices have gained by them, and all members can follow."""
 
-import statistics
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -35,10 +34,9 @@ def follow_votes(task: Task, reports: Mapping[str, Ratios]) -> Task:
     votes = [each[task.name] for each in reports.values() if task.name in each]
     if not (votes and isinstance(manifest, Manifest)) or task.options.get("history") is False:
         return task
-    if manifest.protection.measures or not (manifest.schema.lacks_history and can_try(manifest)):
+    if manifest.protection.measures or not can_try(manifest):
         return task
-    half_lives, ratios = zip(*votes, strict=True)
-    gain = HistoryGain(statistics.median_low(half_lives), ratios)
+    gain = HistoryGain(votes)
     with suppress(ConfigError):  # the model would be too large, which must stop no other request
         return with_history(task, gain.half_life_s) if gain.is_clear else task
     return task
