@@ -32,13 +32,11 @@ def order_series(table: Table, targets: tuple[str, ...]) -> tuple[Timeline, Inde
     """
     timeline, places = order_all(table)
     files = _divide_files(table, timeline, places)
-    if len(files) == 1:
-        parts = _divide_by_column(table, timeline, places, targets)
-    else:
-        parts = []
-        for rows in files:
-            own = table.take(rows)
-            parts += [rows[each] for each in _divide_by_column(own, *order_all(own), targets)]
+    parts = []
+    for rows in files:
+        own = table if len(files) == 1 else table.take(rows)
+        ordered = (timeline, places) if own is table else order_all(own)
+        parts += _divide_by(find_device_column(own, *ordered, targets), rows)
     return (timeline, places) if len(parts) == 1 else _join(table, timeline, parts)
 
 
@@ -78,10 +76,10 @@ def _divide_files(table: Table, timeline: Timeline, places: IndexArray) -> list[
     return [rows] if _is_smoother(timeline.table, table) else files
 
 
-def _divide_by_column(
+def find_device_column(
     table: Table, timeline: Timeline, places: IndexArray, targets: tuple[str, ...]
-) -> list[IndexArray]:
-    """The rows of each value of the first column that names devices, or else all rows."""
+) -> Column | None:
+    """The first one that names devices.  timeline, places: see `order_all`."""
     predicted = [*map(table.find, targets)]
     for column in sorted(table.columns, key=lambda each: not names_source(each.name)):
         if any(column is target for target in predicted) or not _has_names(column):
@@ -90,9 +88,17 @@ def _divide_by_column(
         is_named = names_source(column.name)
         are_devices = _are_devices(codes, timeline, places, is_named=is_named)
         if are_devices or (column.kind == "words" and _report_in_turns(codes, timeline, places)):
-            by_device = np.argsort(codes, kind="stable")
-            return np.split(by_device, changes(codes[by_device]))
-    return [np.arange(len(table))]
+            return column
+    return None
+
+
+def _divide_by(column: Column | None, rows: IndexArray) -> list[IndexArray]:
+    """The rows of each of its values, or else all rows."""
+    if column is None:
+        return [rows]
+    codes = np.unique(column.values, return_inverse=True)[1]
+    by_device = np.argsort(codes, kind="stable")
+    return np.split(rows[by_device], changes(codes[by_device]))
 
 
 def _has_names(column: Column) -> bool:

@@ -10,8 +10,9 @@ from gossipfl.common.listing import first_names
 from gossipfl.common.vocabulary.ids import names_source
 from gossipfl.data.cells.zones import utc_offsets
 from gossipfl.data.cleaning.increases import is_total
+from gossipfl.data.cleaning.series import find_device_column
 from gossipfl.data.cleaning.survey import TOTAL, Finding
-from gossipfl.data.cleaning.timeline import Timeline, join_clock
+from gossipfl.data.cleaning.timeline import Timeline, join_clock, order_all
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.format import FileFormat
 from gossipfl.data.kinds import ColumnKind
@@ -22,12 +23,6 @@ from gossipfl.data.table import Column, Table
 
 # Share of a class from which accuracy alone means little.
 FREQUENT_SHARE: Final = 0.9
-# Share of the rows that have the time of another row, in tables with several series.
-SHARED_SHARE: Final = 0.5
-# Share of the rows in which the source differs from that of the row before: in a column of any
-# name, and in one that is named like a source.
-TURNS_SHARE: Final = 0.9
-NAMED_TURNS_SHARE: Final = 0.1
 # Smallest correlation of an input that follows from the target, up to rounding.
 CORRELATION: Final = 0.998
 ROWS_MIN: Final = 30
@@ -97,18 +92,8 @@ def find_hints(
                 f"{finding.name} only rises, so a model learns little from it: --increase "
                 f"{quote(finding.name)} uses what is added per row"
             )
-    series = _series(timeline, findings) if in_windows else ""
-    if series:
-        whose = "windows" if is_one_source or schema.grid else "the windows of a node"
-        yield (
-            f"rows with the same time have different {series}, and {whose} mix them: keep one "
-            f"with --where {quote(f'{series}=NAME')}"
-        )
-    elif is_one_source and (series := _taking_turns(findings)):
-        yield (
-            f"successive rows have different {series}, and the model mixes their readings: keep "
-            f"one with --where {quote(f'{series}=NAME')}, or give each columns of its own"
-        )
+    if is_one_source or in_windows:
+        yield from _mixed_devices(timeline.table, schema, is_one_source=is_one_source)
     if schema.classes:
         yield from _rare_classes(targets[0])
     elif not (in_windows or is_one_source) and len(timeline.table) < CURVE_ROWS_MIN:
@@ -135,36 +120,16 @@ def classes_without_windows(windows: Dataset, schema: Schema) -> Iterator[str]:
         )
 
 
-def _series(timeline: Timeline, findings: Sequence[Finding]) -> str:
-    """The column that distinguishes rows with the same time, such as the room, or ""."""
-    times = timeline.times
-    if times is None or len(np.unique(times)) > (1 - SHARED_SHARE) * len(times):
-        return ""
-    for finding in findings:
-        if finding.column.kind == "words":
-            pairs = np.stack([times, finding.column.values])
-            # The hour that summer time repeats has each pair twice.
-            if len(np.unique(pairs, axis=1).T) >= TURNS_SHARE * len(times):
-                return finding.name
-    return ""
-
-
-def _taking_turns(findings: Sequence[Finding]) -> str:
-    """The column that names several sources which write at different times, or ""."""
-    for finding in findings:
-        column = finding.column
-        is_named = names_source(finding.name)
-        if column.kind == "words" or (is_named and column.kind == "numbers"):
-            values = column.values[~column.missing]
-            if 2 * len(values) < len(column):  # rare events, and not the source of each row
-                continue
-            if not 1 < len(np.unique(values)) <= len(values) / 10:
-                continue
-            if column.kind == "numbers" and (column.numbers() % 1 > 0).any():
-                continue
-            if np.mean(np.diff(values) != 0) > (NAMED_TURNS_SHARE if is_named else TURNS_SHARE):
-                return finding.name
-    return ""
+def _mixed_devices(table: Table, schema: Schema, *, is_one_source: bool) -> Iterator[str]:
+    # An anomaly model also predicts the number of a device.
+    readings = tuple(name for name in schema.target if not names_source(name))
+    column = find_device_column(table, *order_all(table), readings)
+    if column is not None:
+        whose = "the model mixes" if is_one_source or schema.grid else "the windows of a node mix"
+        yield (
+            f"rows have different {column.name}, and {whose} them: keep one with --where "
+            f"{quote(f'{column.name}=NAME')}, or give each columns of its own"
+        )
 
 
 def _rare_classes(target: Column) -> Iterator[str]:

@@ -208,6 +208,14 @@ def test_devices_in_one_table_are_not_mixed_silently(tmp_path, rng, devices, apa
     assert any("keep one with --where device=NAME" in hint for hint in propose(path).hints)
 
 
+def test_the_weekdays_of_a_daily_log_are_no_devices(tmp_path, rng):
+    path = tmp_path / "log.csv"
+    days = np.datetime64("2025-01-01") + np.arange(140)
+    rows = (f"{day},{day.item():%A},{rng.normal():.2f},{rng.normal(50):.2f}\n" for day in days)
+    path.write_text("date,weekday,temperature,humidity\n" + "".join(rows))
+    assert "--where" not in str(propose(path).hints)
+
+
 def test_a_row_of_1970_comes_with_a_hint(fridge):
     node = Node(fridge, "temperature > 8")
     node.look(0)
