@@ -28,8 +28,8 @@ class CoordinatorSettings:
 
     rule: str = setting(
         "mean",
-        f"Rule that combines the updates of a round: {RULES}, or a plug-in's name.  Rules other "
-        "than mean need a cluster with --trust open.",
+        f"Rule that combines the updates of a round: {RULES}, a plug-in's name, or FILE.py:Class. "
+        "Rules other than mean need a cluster with --trust open.",
         _check_rule,
     )
     optimizer: Name = setting(
