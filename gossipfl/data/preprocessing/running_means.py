@@ -146,8 +146,10 @@ class RunningMeans:
                     means._count = int(means._times[: means._count].searchsorted(time_s, "right"))
 
     def encode(self) -> tuple[Any, ...] | None:
-        """The newest state in plain values, if there is one."""
+        """The newest state in plain values, if there is one, and it is clear whose it is."""
         with self._lock:
+            if len(self._devices) > 1:
+                return None
             time_s, state = self._find_state(math.inf)
             return (self._meaning, float(time_s), state.tobytes()) if self._count else None
 

@@ -110,6 +110,14 @@ def test_stored_means_continue_only_for_the_same_inputs():
     assert other.encode() is None
 
 
+def test_the_means_of_several_devices_are_not_stored_as_those_of_one():
+    means = RunningMeans(SCHEMA)
+    filled(*log(5), means.of_device("a"))
+    assert means.encode() is not None
+    filled(*log(5), means.of_device("b"))
+    assert means.encode() is None
+
+
 @pytest.fixture
 def rows() -> Dataset:
     seconds, readings = log(1000)
