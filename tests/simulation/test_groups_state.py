@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 import trio
 
+from gossipfl.cluster.groups import terms_of
 from gossipfl.protocol.groups.census import Totals
-from gossipfl.protocol.groups.session import encode_model
 from gossipfl.protocol.wire.groups import (
     EDITION_MAX,
     GroupBegin,
@@ -111,7 +111,7 @@ async def test_another_order_of_seats_needs_no_consent_and_no_new_statistics(
 
 def huge(message):
     model = np.full(6, 1e30, np.float32)
-    return encode_model(model, 0 * model) if message.nonces and not message.edition else b""
+    return terms_of(SECURE).encode_model(model) if message.nonces and not message.edition else b""
 
 
 def last_edition(message):

@@ -3,6 +3,7 @@
 import math
 import struct
 from collections.abc import Iterator, Sequence
+from io import BytesIO
 from itertools import accumulate, pairwise
 from typing import Final
 
@@ -154,31 +155,37 @@ class Terms:
 
     @property
     def ends(self) -> list[int]:
-        """0, and the end of each tensor in the vector."""
-        return [*accumulate(map(math.prod, self.shapes), initial=0)]
+        """0, and the end of each part of the vector with its own scale: an app's tensor, or all."""
+        shapes = self.shapes if self.has_epochs else [self.initial.shape]
+        return [*accumulate(map(math.prod, shapes), initial=0)]
 
     def encode_model(self, model: Vector) -> bytes:
-        """With epochs, each tensor has its own scale, and running statistics are exact."""
-        if not self.has_epochs or np.array_equal(model, self.initial):
-            return encode_model(model, self.initial)
-        return pack_exact(model[self.statistics]) + b"".join(
-            encode_model(model[start:end], self.initial[start:end])
-            or _SCALE.pack(1) + bytes(end - start)
-            for start, end in pairwise(self.ends)
-        )
+        """The difference to `initial` in 8 bits, after exact statistics; empty if there is none."""
+        change = np.nan_to_num(model - self.initial).clip(-CHANGE_MAX, CHANGE_MAX)
+        parts = np.split(change, self.ends[1:-1])
+        scales = [float(np.abs(part).max()) / 127 for part in parts]
+        if max(scales) < STEP_MIN:
+            return b""
+        packed = [pack_exact(model[self.statistics])]
+        for part, scale in zip(parts, (max(each, STEP_MIN) for each in scales), strict=True):
+            packed += [_SCALE.pack(scale), np.rint(part / scale).astype(np.int8).tobytes()]
+        return b"".join(packed)
 
     def decode_model(self, packed: bytes) -> Vector:
         """Raises RemoteProtocolError."""
-        if not (self.has_epochs and packed):
-            return decode_model(packed, self.initial)
+        model = self.initial.copy()
+        if not packed:
+            return model
         statistics, packed = split_exact(packed, len(self.statistics))
-        if len(packed) != len(self.initial) + _SCALE.size * len(self.shapes):
+        parts = np.split(model, self.ends[1:-1])
+        if len(packed) != len(model) + _SCALE.size * len(parts):
             raise RemoteProtocolError(OTHER_MODEL)
-        parts = []
-        for place, (start, end) in enumerate(pairwise(self.ends)):
-            own = packed[start + place * _SCALE.size : end + (place + 1) * _SCALE.size]
-            parts.append(decode_model(own, self.initial[start:end]))
-        model = np.concatenate(parts)
+        stream = BytesIO(packed)
+        for part in parts:
+            (scale,) = _SCALE.unpack(stream.read(_SCALE.size))
+            if not 0 < scale < CHANGE_MAX:
+                raise RemoteProtocolError(OTHER_MODEL)
+            part += np.float32(scale) * np.frombuffer(stream.read(len(part)), np.int8)
         model[self.statistics] = statistics
         return model
 
@@ -243,21 +250,3 @@ class Session:
         step = self.step * 2 ** ((votes - USUAL_VOTES) / STEP_INERTIA)
         self.step = min(max(step, STEP_MIN), STEP_MAX)
         self.directions.advance(numbers[:-EXTRA], self.digest)
-
-
-def encode_model(model: Vector, initial: Vector) -> bytes:
-    """The difference of two models f32[d] in 8 bits; empty if there is none."""
-    change = np.nan_to_num(model - initial).clip(-CHANGE_MAX, CHANGE_MAX)
-    scale = float(np.abs(change).max()) / 127
-    if scale < STEP_MIN:
-        return b""
-    return _SCALE.pack(scale) + bytes(np.rint(change / scale).astype(np.int8).data)
-
-
-def decode_model(packed: bytes, initial: Vector) -> Vector:
-    if not packed:
-        return initial.copy()
-    scale = _SCALE.unpack_from(packed)[0] if len(packed) == _SCALE.size + len(initial) else math.nan
-    if not 0 < scale < CHANGE_MAX:
-        raise RemoteProtocolError(OTHER_MODEL)
-    return initial + np.float32(scale) * np.frombuffer(packed, np.int8, offset=_SCALE.size)
