@@ -122,6 +122,9 @@ class CountsRounds(Protocol):
     def note_rounds(self, rounds: int) -> None:
         """Gets the number of complete rounds before each `fit` and `evaluate`."""
 
+    def try_out(self, parameters: Vector) -> None:
+        """Train, only to count the rows. Raises TrainingFailed."""
+
 
 @runtime_checkable
 class Adjustable(Learner, Protocol):

@@ -1,12 +1,11 @@
 """The rounds of an app with secure aggregation. Each sum is one epoch of all members."""
 
-from typing import Final, Protocol, runtime_checkable
+from typing import Final
 
 import trio
 from attrs import evolve
 
 from gossipfl.cluster.foreign import ForeignManifest
-from gossipfl.common.arrays import Vector
 from gossipfl.errors import TrainingFailed
 from gossipfl.gossip.groups.rounds import GroupRounds
 from gossipfl.gossip.groups.service import ReleasedGroups
@@ -16,6 +15,7 @@ from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.loop.epochs import EpochRounds
 from gossipfl.gossip.loop.judge import Judge
 from gossipfl.gossip.mixing.model import NodeModel
+from gossipfl.learning.learner import CountsRounds
 from gossipfl.protocol.groups.census import Summary
 from gossipfl.protocol.groups.epochs import EpochSeat
 from gossipfl.protocol.groups.promise import Pledge, has_enough
@@ -29,12 +29,6 @@ EPOCHS: Final = "epochs"
 PATIENCE_MIN_S: Final = 60.0
 # With --rounds, a node ends if no other device has linked to it within this time.
 LONELY_S: Final = 60.0
-
-
-@runtime_checkable
-class App(Protocol):
-    def try_out(self, parameters: Vector) -> None:
-        """Train, only to count the rows. Raises TrainingFailed."""
 
 
 class EpochGroupRounds(GroupRounds, EpochRounds):
@@ -86,7 +80,7 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
 
     async def _count_rows(self) -> None:
         """Only a training shows that the app has got rows."""
-        assert isinstance(self._learner, App)
+        assert isinstance(self._learner, CountsRounds)
         try:
             await self._run_blocking(self._learner.try_out, self._replica.parameters.copy())
         except TrainingFailed as error:
