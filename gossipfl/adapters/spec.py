@@ -1,15 +1,13 @@
 """The options of clusters whose model is trained by another framework."""
 
 import sys
-from collections.abc import Iterator, Set
-from contextlib import contextmanager
+from collections.abc import Set
 from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import setting
-from gossipfl.errors import OptionError
 from gossipfl.tasks.conflicts import explained, refuse
 from gossipfl.tasks.spec import FROM_APP, ClusterSpec
 
@@ -63,19 +61,6 @@ class AppSpec:
         is_masked = bool(find_masking(self.named[0][1]))
         return evolve(cluster, secure_aggregation=True) if is_masked else cluster
 
-    @contextmanager
-    def naming_mod(self, cluster: ClusterSpec) -> Iterator[None]:
-        """Conflicts name the app's mod instead of an option that the user has not given."""
-        try:
-            yield
-        except OptionError as error:
-            if self.protect(cluster) == cluster:
-                raise
-            from gossipfl.adapters.project import find_masking
-
-            mod = f"this app's {find_masking(self.named[0][1])}"
-            raise OptionError(str(error).replace(flag_of("secure_aggregation"), mod, 1)) from None
-
     def manifest(
         self, name: str, seed: int, cluster: ClusterSpec, given: Set[str]
     ) -> "ForeignManifest | None":
@@ -118,7 +103,7 @@ class AppSpec:
             say=_note,
         )
         named, specs = search.find(trained=cluster.start is not None)
-        with self.naming_mod(cluster), explained():
+        with explained():
             manifest = ForeignManifest(
                 cluster=name,
                 framework=framework,

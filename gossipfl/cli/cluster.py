@@ -146,9 +146,9 @@ def create(
     former = None if devices_of is None else Operator(find_cluster(devices_of))
     given = spec.given | (given_options() & {"like", "features", "classes"})
     manifest: Agreement | None = _without_rows(name, spec, cluster, app, given)
-    manifest = manifest or app.manifest(name, spec.seed, cluster, given | cluster.given)
-    for note in app.notes():
+    for note in app.notes():  # first, because a note can explain a conflict
         click.echo(f"note: {note}", err=True)
+    manifest = manifest or app.manifest(name, spec.seed, cluster, given | cluster.given)
     if manifest is None and cluster.start is not None:
         start = read_model_file(Path(cluster.start))
         manifest = continued_manifest(name, start, spec, cluster, given)

@@ -197,9 +197,10 @@ def command(
     own = OwnClasses.of(
         cluster.scheme, options.selection, None if options.with_seed else options.rule
     )
-    with app.naming_mod(cluster):
-        cluster = app.protect(cluster)
-        _check_options(options, cluster, own)
+    for note in app.notes():  # first, because a note can explain a conflict
+        click.echo(f"note: {note}", err=True)
+    cluster = app.protect(cluster)
+    _check_options(options, cluster, own)
     cluster = own.with_scheme(cluster)
     check({"swarm"} | (features_of(spec) & {"environment"}))
     size = options.group_size
@@ -227,8 +228,8 @@ def command(
         if options.baseline:
             shape = options.topology or f"random:{min(options.view, nodes - 1)}"
             baselines = Baselines.of(work, options.baseline, shape, size, plan, own)
-        for text in filter(None, (work.table, *(f"note: {each}" for each in app.notes()))):
-            click.echo(text, err=True)
+        if work.table:
+            click.echo(work.table, err=True)
         click.echo(f"Model: {work.manifest.summary()}\nStarting the nodes.", err=True)
         warm_kernels(manifest=work.manifest)
         swarm = Swarm(

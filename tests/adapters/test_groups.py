@@ -373,13 +373,15 @@ def test_groups_replace_flowers_secure_aggregation(flwr, tmp_path, monkeypatch, 
 
 
 @pytest.mark.parametrize("command", ["swarm 3", "cluster create lab"])
-def test_a_conflict_names_the_mod_and_no_option_that_was_not_given(tmp_path, command):
+def test_a_conflict_follows_the_note_on_the_mod_that_causes_it(tmp_path, command):
     (tmp_path / "guarded.py").write_text(
         "from numpy_app import client_fn\nMODS = ['secaggplus_mod']\n"
     )
     words = f"{command} --numpy-client guarded:client_fn --trust open"
     done = run_gossipfl(words, tmp_path)
-    assert "this app's secaggplus_mod cannot be combined with --trust open" in done.stderr
+    note, conflict = done.stderr.split("\n", 1)
+    assert "secure aggregation replaces secaggplus_mod" in note
+    assert "--secure-aggregation cannot be combined with --trust open" in conflict
 
 
 @pytest.mark.long
