@@ -125,7 +125,9 @@ async def test_a_lone_node_claims_no_gain(autojump_clock, tmp_path, rng):
         assert cluster.devices[0].status()["gain"] is None
 
 
-def test_own_models_change_nothing_that_is_sent(tmp_path, rng):
+def test_own_models_change_nothing_that_is_sent(tmp_path, rng, monkeypatch):
+    # Tasks run in a fixed order. One more task of the own model would shift a random one.
+    monkeypatch.setattr("trio._core._run._r.shuffle", lambda _: None)
     rows = [station(rng, 200, slope) for slope in (-1, 1)]
 
     async def sent(adapts):
@@ -139,7 +141,6 @@ def test_own_models_change_nothing_that_is_sent(tmp_path, rng):
             return device.status()["sent_bytes"], device.parameters().tobytes()
 
     def run(adapts):
-        trio._core._run._r.seed(0)  # the order in which tasks run
         return trio.run(sent, adapts, clock=trio.testing.MockClock(autojump_threshold=0))
 
     assert run(True) == run(False)
