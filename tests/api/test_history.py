@@ -4,12 +4,13 @@ import warnings
 from pathlib import Path
 
 import numpy as np
-import pandas as pd
 import pytest
 
 import gossipfl
 from gossipfl.data.format import PLAIN
 from gossipfl.data.streaming.stream import stream_rows
+
+pd = pytest.importorskip("pandas")
 
 ROWS = 600
 

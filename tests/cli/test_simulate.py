@@ -217,7 +217,9 @@ def test_help_lists_every_option_once():
     shown = CliRunner().invoke(command, ["--help"])
     for option in command.params:
         if isinstance(option, click.Option):
-            assert len(re.findall(rf"^  (-h, )?{option.opts[-1]}\b(?!-)", shown.output, re.M)) == 1
+            # `--history DAYS` is another option than `--history`.
+            pattern = rf"^  (-h, )?{option.opts[-1]}\b(?!-| DAYS)"
+            assert len(re.findall(pattern, shown.output, re.M)) == 1
     headings = [
         "Data and model:",
         "Runs:",

@@ -3,7 +3,6 @@
 from pathlib import Path
 
 import numpy as np
-import pandas as pd
 import pytest
 
 import gossipfl
@@ -20,6 +19,8 @@ from gossipfl.operator.definitions.deriving import Former, derive_from_file
 from gossipfl.operator.releases.differences import find_differences
 from gossipfl.tasks.reading import read
 from gossipfl.tasks.registry import task_of
+
+pd = pytest.importorskip("pandas")
 
 OPTIONS = {"target": ("heat",), "window": 20}
 
