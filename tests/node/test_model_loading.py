@@ -75,7 +75,7 @@ def answering(state: Path, answer: dict[str, object]) -> Iterator[None]:
 
         def serve() -> None:
             with listening.accept()[0] as asked:
-                assert json.loads(asked.recv(1000)) == {"get": "model"}
+                assert json.loads(asked.recv(1000)) == {"get": "model", "again": True}
                 asked.sendall(json.dumps(answer).encode() + b"\n")
 
         thread = threading.Thread(target=serve)
