@@ -174,7 +174,8 @@ def test_a_model_of_windows_has_the_test_rows_of_the_table_before_it(tmp_path):
 
 @pytest.mark.parametrize("seed", range(5))
 def test_a_log_that_grows_soon_has_test_rows(seed):
-    assert held_stretches(np.arange(400), Windowing(length=40), 1, 0.1, seed).sum() >= 39
+    held = held_stretches(np.arange(400), Windowing(length=40), 1, 0.1, seed, is_supervised=True)
+    assert held.sum() >= 39
 
 
 def test_a_newcomer_at_rest_answers_for_the_loads_of_others(tmp_path):

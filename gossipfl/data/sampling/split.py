@@ -126,7 +126,9 @@ class Splitter:
         seed = int.from_bytes(self._digest(f"file {name}"), "little")
         places = origin.start + np.arange(len(origin.lines))
         rows = self._deciding(origin).windowing.rows
-        return held_stretches(places, origin.windowing, rows, self._share, seed)
+        return held_stretches(
+            places, origin.windowing, rows, self._share, seed, is_supervised=self._is_supervised
+        )
 
     def _deciding(self, origin: Origin) -> Origin:
         """The same examples, with only the rows that decide their side."""
@@ -228,7 +230,7 @@ class Splitter:
 
 
 def held_stretches(
-    places: Places, windowing: Windowing, rows: int, share: float, seed: int
+    places: Places, windowing: Windowing, rows: int, share: float, seed: int, *, is_supervised: bool
 ) -> Mask:
     """The rows of a series to hold back, by their positions only.
 
@@ -242,8 +244,10 @@ def held_stretches(
     moved = np.ones(len(places))
     if windowing.rows > 1:
         moved *= windowing.reach * windowing.stride
-        # The first parts are shorter, so that a young log gets test rows too.
-        moved[places >= STRETCH * moved / share] *= STRETCH
+        # The first parts are shorter, so that a young log gets test rows too. Anomaly detection
+        # would take its thresholds from these few rows.
+        is_young = (places < STRETCH * moved / share) & is_supervised
+        moved[~is_young] *= STRETCH
     length = moved + rows - 1
     every = np.maximum(moved / share, length)
     part = np.floor_divide(places, every)
