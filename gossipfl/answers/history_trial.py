@@ -56,12 +56,12 @@ class HistoryGain:
 
     @property
     def half_life_s(self) -> float:
-        """That of the middle device."""
+        """The median of the devices' half-lives."""
         return statistics.median_low(half_life_s for half_life_s, _ in self.votes)
 
     @property
     def ratio(self) -> float:
-        """The one that most of the devices reach."""
+        """The lowest ratio of errors that more than half of the devices reach."""
         return statistics.median_high(ratio for _, ratio in self.votes)
 
     @property

@@ -37,8 +37,8 @@ class Additions:
     texts: those of each input that it does not have yet, the most frequent first.
     ranges: of the targets that have outgrown their scale.
     own_texts: the plain forms of its opaque names, for the device's log. They are not sent.
-    history: for each task that it has tested, the half-life and `HistoryGain.ratio`. None
-        does not show that the device can compute running means.
+    history: for each task that it has tested, the half-life and `HistoryGain.ratio`. With
+        None, it is unknown whether the device can compute running means.
     """
 
     classes: Mapping[str, tuple[str, ...]] = Factory(dict)
@@ -98,6 +98,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
 
 
 def _read_ratios(ratios: object = None, *_: object) -> Ratios | None:
+    """Release 0.12 has a flag in this place, so anything but a map means that there are none."""
     if not isinstance(ratios, dict):
         return None
     for half_life_s, ratio in ratios.values():

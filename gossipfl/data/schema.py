@@ -350,7 +350,7 @@ class Schema:
         return attrs.evolve(changed, knots=knots, input_scale=scale)
 
     def _guess_scales(self, scaled: Schema) -> Iterator[tuple[float, float]]:
-        """Those of the inputs from history. A departure has about half its reading's deviation."""
+        """The scales of the inputs from history. A departure has half its reading's deviation."""
         for place in self.history_places.values():
             yield from [(0.0, scaled.input_scale[place][1] / 2)] * len(HALF_LIVES)
         if self.history_s:

@@ -7,6 +7,7 @@ import pytest
 
 import gossipfl
 from gossipfl.common.options import read_options
+from gossipfl.data.dataset import Dataset
 from gossipfl.data.sampling.known_rows import KnownRows
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.sampling.split import held_stretches
@@ -14,6 +15,7 @@ from gossipfl.data.store.examples import GrowingFile
 from gossipfl.data.windows import Windowing
 from gossipfl.lab.gains.cases import train_together
 from gossipfl.lab.gains.fleet import read_fleet
+from gossipfl.lab.simulation.population import split_rows
 from gossipfl.offline_training.spec import TrainSpec
 from gossipfl.operator.definitions.deriving import Former, derive_from_file
 from gossipfl.operator.releases.differences import find_differences
@@ -71,7 +73,7 @@ def test_the_default_stride_grows_with_a_log_whose_windows_would_fill_the_memory
     assert usual.overlapping(cells=10**9) == usual
 
 
-def test_windows_do_not_overlap_by_default_under_privacy(log, line):
+def test_windows_do_not_overlap_by_default_under_privacy(log):
     private = OPTIONS | {"privacy": "epsilon=3"}
     plain = Former(derive_from_file("c", OPTIONS, log), frozenset({"privacy"}))
     for former in None, plain:
@@ -154,9 +156,18 @@ def test_the_rows_of_a_question_are_put_in_order(line):
 
 def test_a_simulation_holds_back_rows_of_each_device(tmp_path):
     folder = fleet_of(tmp_path, [motor(seed, 250) for seed in range(10)])
-    gossipfl.simulate(
+    result = gossipfl.simulate(
         data=folder, target="heat", window=40, stride=1, rounds=2, partition="by-group"
     )
+    assert len(result.models) == 10
+
+
+def test_each_device_gives_its_newest_windows_and_trains_on_none_that_overlap_them():
+    places = np.arange(200, dtype=np.float32)[:, None]
+    data = Dataset(features=places, targets=places, columns=("place",), source="log", reach=5)
+    rows = split_rows(data, data, np.arange(2).repeat(100), 0.1, 0, by_group=True)
+    assert rows.validation.features.ravel().tolist() == [*range(90, 100), *range(190, 200)]
+    assert rows.train.features.ravel().tolist() == [*range(86), *range(100, 186)]
 
 
 def test_a_model_of_windows_has_the_test_rows_of_the_table_before_it(tmp_path):

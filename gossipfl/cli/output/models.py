@@ -31,9 +31,9 @@ def print_agreement(agreement: Agreement) -> None:
         click.echo(describe_layers(agreement))
     elif isinstance(agreement, ForeignManifest):
         _print_arrays(agreement)
-    is_large = isinstance(agreement, ForeignManifest) and agreement.is_large
-    if isinstance(agreement, ForeignManifest) and is_large:
-        _print_large(agreement)
+    large = agreement if isinstance(agreement, ForeignManifest) and agreement.is_large else None
+    if large is not None:
+        _print_large(large)
     elif agreement.start is not None:
         size = len(agreement.start.content)
         click.echo(f"starts with a trained model, which adds {size:,} bytes to each join file")
@@ -41,7 +41,7 @@ def print_agreement(agreement: Agreement) -> None:
         click.echo(f"privacy: {privacy.describe()}")
     if agreement.has_groups:
         click.echo("secure aggregation: devices send only masked parts of their group's sum")
-    if agreement.parameters > PARAMETERS_ADVISED and not is_large:
+    if agreement.parameters > PARAMETERS_ADVISED and large is None:
         click.echo(_costs(agreement))
 
 

@@ -41,7 +41,7 @@ def order_series(table: Table, targets: tuple[str, ...]) -> tuple[Timeline, Inde
 
 
 def split_series(timeline: Timeline) -> list[Timeline]:
-    """That of each device, for a result of `order_series` with times."""
+    """The timeline of each device, for a result of `order_series` with times."""
     if timeline.in_turn is None:
         return [timeline]
     devices = np.cumsum(np.diff(timeline.in_turn, prepend=timeline.in_turn[0]) > APART_S / 2)
@@ -79,7 +79,7 @@ def _divide_files(table: Table, timeline: Timeline, places: IndexArray) -> list[
 def find_device_column(
     table: Table, timeline: Timeline, places: IndexArray, targets: tuple[str, ...]
 ) -> Column | None:
-    """The first one that names devices.  timeline, places: see `order_all`."""
+    """The first column that names devices.  timeline, places: see `order_all`."""
     predicted = [*map(table.find, targets)]
     for column in sorted(table.columns, key=lambda each: not names_source(each.name)):
         if any(column is target for target in predicted) or not _has_names(column):

@@ -50,7 +50,7 @@ class RunningMeans:
         self._devices: dict[object, RunningMeans] = {}
 
     def of_device(self, name: object) -> RunningMeans:
-        """These means belong to the first name, and to rows without one."""
+        """The means of this device. The first name, and rows without a name, get this object."""
         if not name:
             return self
         with self._lock:
@@ -115,7 +115,7 @@ class RunningMeans:
         return float(self._times[self._count - 1]) if self._count else -math.inf
 
     def _find_state(self, time_s: float) -> tuple[float, Float64Array]:
-        """The latest one up to this time, with its own time."""
+        """The latest state up to this time, with its own time."""
         place = int(self._times[: self._count].searchsorted(time_s, "right")) - 1
         return (-math.inf, self._empty) if place < 0 else (self._times[place], self._states[place])
 

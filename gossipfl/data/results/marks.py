@@ -89,7 +89,7 @@ def mark_unchanged(written_s: float | None, jump: tuple[int, int]) -> AsGiven:
 
 
 def with_hashes(request: Result) -> Result:
-    """It has to precede any change of the readings."""
+    """Adds the hashes that `mark_unchanged` has left out. Call it before the readings change."""
     if not request.as_given or request.as_given[0]:
         return request
     given = AsGiven(*request.as_given)

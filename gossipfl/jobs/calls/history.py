@@ -22,9 +22,10 @@ Timed = tuple[Document, Plan, float | None]
 
 
 class QuestionHistory:
-    """All threads can use it.  means: those of a node's machine.
+    """The running means of questions, which all threads can use.
 
-    Without these, a reading such as "device" tells the machines apart, also if it is no input.
+    means: those of a node's machine. Without them, a reading such as "device" tells the machines
+        apart, also if it is no input.
     """
 
     def __init__(self, schema: Schema, zone: ZoneInfo | None, means: RunningMeans | None) -> None:

@@ -51,7 +51,7 @@ async def watch_history(context: JobContext, model: NodeModel) -> None:
 async def _test(
     context: JobContext, manifest: Manifest, inputs: TrainingData, machines: list[str]
 ) -> None:
-    # These must not delay the first round.
+    # Imported here, because these modules would delay the first round.
     from gossipfl.answers.history_trial import HistoryGain, can_try, find_gain
     from gossipfl.jobs.training.history_rows import read_sample
 

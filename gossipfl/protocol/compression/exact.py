@@ -14,7 +14,7 @@ from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.compression.codec import Codec
 from gossipfl.protocol.compression.delta import Delta
 
-# It keeps all sums and squares finite.
+# This limit keeps all sums and squares finite.
 EXACT_MAX: Final = 1e15
 
 

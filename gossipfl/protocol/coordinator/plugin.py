@@ -23,7 +23,7 @@ class Rule(ABC):
     On a seed, they are those of its clients. Between peers, an update is a model minus the node's
     own one. The first is then that of the node itself, and has only zeros.
 
-    rng: a seeded generator, which is set after `__init__`. Each node has another.
+    rng: a seeded generator, which is set after `__init__`. Each node has its own.
     """
 
     rng: np.random.Generator

@@ -25,8 +25,8 @@ from gossipfl.protocol.groups.seat import PrivateSteps, Seat
 from gossipfl.protocol.groups.session import RENEWS, STEP_MIN, Session, Terms
 from gossipfl.protocol.wire.groups import GroupBegin
 
-# It suits the usual networks. A step that is too small shortens one epoch, whereas a large one
-# would add noise to the model.
+# The first step suits the usual networks. A step that is too small shortens one epoch, whereas a
+# large one would add noise to the model.
 FIRST_STEP: Final = 2e-4
 STEP_MAX: Final = 1e9
 # Votes count in these parts of a doubling. A seat can vote for only one part less: those with few
