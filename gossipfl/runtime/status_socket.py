@@ -163,8 +163,8 @@ async def _answer_one(
     """Returns whether the client wants to ask again."""
     patience.deadline = trio.current_time() + WORK_S
     request, query = _look_up(line, queries)
-    found = await answer_with(query, request)
-    answer = memoryview(json.dumps(found).encode() + b"\n")
+    found = await call_query(query, request)
+    answer = memoryview(json.dumps(found, default=to_json).encode() + b"\n")
     for start in range(0, len(answer), PART_BYTES):
         patience.deadline = trio.current_time() + TIMEOUT_S
         await stream.send_all(answer[start : start + PART_BYTES])
@@ -181,15 +181,15 @@ def _look_up(line: bytes, queries: Mapping[str, Query]) -> tuple[Answer, Query]:
 
 async def call_query(query: Query, request: Mapping[str, object]) -> object:
     """Call a query with those keys of a request that it takes."""
-    # Most requests pass two queries that take all keys, and `signature` is as slow as an answer.
+    # A program's call passes only queries that take all keys: `signature` is as slow as an answer.
     if not (hasattr(query, "__code__") and query.__code__.co_flags & CO_VARKEYWORDS):
         request = {name: request[name] for name in signature(query).parameters if name in request}
     found = query(**request)
     return await found if isinstance(found, Awaitable) else found
 
 
-async def answer_with(query: Query, request: Mapping[str, object] | None = None) -> Answer:
-    answer: Answer = to_json(await call_query(query, request or {}))
+async def answer_with(query: Query) -> Answer:
+    answer: Answer = to_json(await call_query(query, {}))
     return answer
 
 

@@ -152,7 +152,7 @@ async def test_errors_of_a_query_are_not_reported_as_invalid_requests():
 
     request, query = _look_up(b'{"get": "it"}', {"it": fails})
     with pytest.raises(KeyError, match="a bug"):
-        await status.answer_with(query, request)
+        await status.call_query(query, request)
 
 
 async def test_the_length_of_requests_is_limited(serving):

@@ -246,7 +246,7 @@ class Calls:
     def queries(self) -> dict[str, Query]:
         """That of the status socket. Its answer has "reply"."""
 
-        async def call(name: str = "", body: str = "") -> Answer:
+        async def call(name: str = "", body: str = "", **_: object) -> Answer:
             if str(name) not in self._calls:
                 return {"error": f"call one of: {', '.join(self._calls)}"}
             return {"reply": await self.call(name, str(body).encode(errors="replace"))}
