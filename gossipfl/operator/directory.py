@@ -358,15 +358,16 @@ class Operator:
         """A device and its new signed certificate. Raises ConfigError if it is not admitted."""
         with self.locked():
             ledger = self.ledger
-            member = _to_revoke(ledger.members, name, self.path)
+            member = _find_named(ledger.members, name, self.path)
+            if member.revoked:
+                raise ConfigError(f"{name} is revoked: admit it again instead")
             key = bytes.fromhex(member.public_key)
             certificate = self._certify(name, key, tuple(member.roles), member.serial, valid_days)
             write_ledger(self.path, ledger.adding(certificate))
         return member, certificate
 
     def revoke(self, name: str, known: bytes | None = None) -> bytes:
-        """Revoke a device. Returns the new signed list. Raises ConfigError if there is no such
-        device.
+        """Revoke a device, also again. Returns the new signed list. Raises ConfigError.
 
         known: a file with an earlier list, whose revocations are added. This directory lacks some
             if it was restored from a backup. Lists of other clusters are ignored.
@@ -377,10 +378,8 @@ class Operator:
     def revoke_locked(self, name: str, known: bytes | None = None) -> bytes:
         """`revoke` for a caller that is in a block of `locked`."""
         ledger = self.ledger
-        member = _to_revoke(ledger.members, name, self.path)
-        # Two holders of the key can have admitted one device.
-        serials = {each.serial for each in ledger.members if each.public_key == member.public_key}
-        return self.revoke_serials(ledger, serials, known)
+        member = _find_named(ledger.members, name, self.path)
+        return self.revoke_serials(ledger, admissions_of(ledger.members, member.serial), known)
 
     def revoke_serial(self, serial: int, known: bytes | None = None) -> bytes:
         """Revoke a device that this directory does not know, or whose name another one has too."""
@@ -572,16 +571,25 @@ def _same_device(members: list[Member], name: str, public_key: str) -> Member | 
     return None
 
 
-def _to_revoke(members: list[Member], name: str, directory: Path) -> Member:
+def admissions_of(members: list[Member], serial: int) -> set[int]:
+    """The serial numbers of the same key, which two holders of the signing key can have admitted.
+
+    A device that has returned since its revocation stays a member.
+    """
+    chosen = next((member for member in members if member.serial == serial), None)
+    if chosen is None:
+        return {serial}
+    same = [member for member in members if member.public_key == chosen.public_key]
+    return {member.serial for member in same if member.revoked or not chosen.revoked}
+
+
+def _find_named(members: list[Member], name: str, directory: Path) -> Member:
+    """A revoked one only if no present member has the name."""
     found = [member for member in members if member.name == name]
     if len(_keys_named(members, name)) > 1:
         numbers = " and ".join(str(each.serial) for each in found if not each.revoked)
         raise ConfigError(f"the devices {numbers} have the name {name}: choose one with --serial")
-    for member in found:
-        if not member.revoked:
-            return member
     if found:
-        path = directory / "revocations"
-        raise ConfigError(f"{name} is already revoked: the list to copy is {path}")
+        return min(found, key=lambda member: member.revoked)
     show = f"gossipfl cluster show{cluster_flag(directory)}"
     raise ConfigError(f"no device named {name} is admitted; see `{show}`")

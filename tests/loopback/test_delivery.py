@@ -35,6 +35,8 @@ def test_a_node_beside_the_key_and_an_old_copy_on_a_laptop_deliver_revocations(d
             assert "The revocation is on hall." in output
             assert "The revocation is not yet on spare." in output
             shed_event("node.revoked")
+            again = laptop.run("cluster", "revoke", "shed", "--peer", address)
+            assert "The revocation is on hall." in again
             assert "gossipfl leave" in shed.run("status")
         assert "The revocation is on hall." in hall.run("cluster", "revoke", "spare")
         assert hall.run("cluster", "show").count("revoked") == 2

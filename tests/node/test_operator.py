@@ -149,10 +149,16 @@ def test_revocations_add_up(operator):
 def test_only_members_can_be_revoked(operator, device):
     with pytest.raises(ConfigError, match="no device named pi is admitted; see"):
         operator.revoke("pi")
+
+
+def test_a_repeated_revocation_spares_the_device_that_has_returned(operator, device):
     operator.admit("pi", device.public, PEER)
     operator.revoke("pi")
-    with pytest.raises(ConfigError, match=r"already revoked: the list to copy is .*revocations"):
-        operator.revoke("pi")
+    operator.admit("returned", device.public, PEER)
+    signed = operator.revoke("pi")
+    assert open_revocations(signed, authority=operator.authority.public).serials == {1}
+    with pytest.raises(ConfigError, match="pi is revoked: admit it again"):
+        operator.renew("pi")
 
 
 @pytest.mark.parametrize(

@@ -2,20 +2,20 @@
 
 from gossipfl.cluster.archive import FORGET_KEY
 from gossipfl.errors import ConfigError
-from gossipfl.operator.directory import PEER, Operator
-from gossipfl.operator.ledger import Member, write_ledger
+from gossipfl.operator.directory import PEER, Operator, admissions_of
+from gossipfl.operator.ledger import write_ledger
 from gossipfl.operator.places import cluster_flag
 from gossipfl.protocol.security import certificates
 
 
 def forget(operator: Operator, device: str | int, known: bytes | None = None) -> bytes:
-    """Like `Operator.revoke`, also for a device that is revoked already.
+    """Like `Operator.revoke`, with the order to forget.
 
     device: its name or its serial number. Raises ConfigError if several devices had the name.
     """
     with operator.locked():
         serial = device if isinstance(device, int) else _serial_of(operator, device)
-        serials = _admissions_of(operator.members, serial)
+        serials = admissions_of(operator.members, serial)
         signed = operator.revoke_serials(operator.ledger, serials, known)
         orders = [_sign_order(operator, number) for number in sorted(serials)]
         write_ledger(operator.path, operator.ledger.adding(*orders))
@@ -36,15 +36,6 @@ def _serial_of(operator: Operator, name: str) -> int:
         raise ConfigError(f"several devices have had the name {name}: give {choices} instead")
     (member,) = newest.values()
     return member.serial
-
-
-def _admissions_of(members: list[Member], serial: int) -> set[int]:
-    """The serial numbers of the same key. A device that has returned since stays a member."""
-    chosen = next((member for member in members if member.serial == serial), None)
-    if chosen is None:
-        return {serial}
-    same = [member for member in members if member.public_key == chosen.public_key]
-    return {member.serial for member in same if member.revoked or not chosen.revoked}
 
 
 def _sign_order(operator: Operator, serial: int) -> bytes:
