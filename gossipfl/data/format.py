@@ -96,7 +96,8 @@ class FileFormat(FormatFields):
     known: what earlier files have shown, if the settings do not say it. This is no setting.
     before_s: a whole file is loaded only up to this Unix time. This is no setting either.
     sample: whether a long log is loaded only in part; see `readers/sample.py`. "rare" keeps rare
-        values. With "blind", no cell decides which rows stay. This is no setting.
+        values. With "blind", no cell decides which rows stay. "start" is the beginning of a text
+        file. This is no setting.
     is_of_folder: whether the file is one of many, which can be from before a column was renamed.
     machine_names: choose the lines in a file with the results of several machines.
     Raises ConfigError.
@@ -104,7 +105,7 @@ class FileFormat(FormatFields):
 
     known: KnownFormat = NOTHING_KNOWN
     before_s: float | None = None
-    sample: Literal["", "rare", "blind"] = ""
+    sample: Literal["", "rare", "blind", "start"] = ""
     is_of_folder: bool = False
     machine_names: tuple[str, ...] = attrs.field(default=(), eq=False)
 

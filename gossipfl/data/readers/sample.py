@@ -21,6 +21,8 @@ from gossipfl.data.table import Table
 # A log with more rows or cells is long. Training reads it in parts, and other users take a sample.
 ROWS_MAX = 300_000
 CELLS_MAX: Final = 8_000_000
+# The lines of a text file in the sample "start".
+START_LINES: Final = 5000
 # A sample has room for this number of stretches.
 STRETCHES: Final = 64
 # Of each value of a column with few values, such as a label, the first rows always stay.

@@ -105,7 +105,7 @@ def _say_columns(say: Callable[[str], None], found: object) -> None:
 
 def _only_label(path: Path, given: FileFormat, target: str) -> str | None:
     """The label of a table whose rows all have the same one."""
-    if path.is_dir() and _begins_with_several_labels(path, given, target):
+    if _begins_with_several_labels(path, given, target):
         return None
     with suppress(DataError):  # it is no table, or the proposal names the problem
         table = read_example(path, given, target)
@@ -116,11 +116,11 @@ def _only_label(path: Path, given: FileFormat, target: str) -> str | None:
     return None
 
 
-def _begins_with_several_labels(folder: Path, given: FileFormat, target: str) -> bool:
-    """Whether its oldest file has several, which spares reading all others."""
+def _begins_with_several_labels(path: Path, given: FileFormat, target: str) -> bool:
+    """Whether the first rows of its oldest file have several, which spares reading all others."""
     with suppress(DataError):
-        oldest, _ = data_files(folder)[0]
-        table = read_example(oldest, given, target)
+        oldest, _ = data_files(path)[0]
+        table = read_example(oldest, evolve(given, sample="start"), target)
         column = table.column(spelling(target, table, ""))
         return len(meant_labels(column, dict(given.labels))) > 1
     return False

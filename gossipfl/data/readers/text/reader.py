@@ -19,7 +19,7 @@ from gossipfl.data.cleaning.recent import most_recent
 from gossipfl.data.cleaning.wide import is_wide
 from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import NAMES_MAX, Doubt, KnownFormat
-from gossipfl.data.readers.sample import most_rows, sampled
+from gossipfl.data.readers.sample import START_LINES, most_rows, sampled
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.text.blocks import in_blocks
 from gossipfl.data.readers.text.builder import Builder, Kind, Wanted
@@ -440,6 +440,8 @@ def _read_rows(text: _Text, reader: LineReader, selection: Selection) -> tuple[T
         # A document can only be read as a whole.
         if not reader.given.sample or text.records is read_document:
             return read(lines, text.rows), reader
+        if reader.given.sample == "start":
+            return read(itertools.islice(lines, START_LINES), START_LINES), reader
         first, *later = sampled(read_parts(lines), selection, reader.given)
     return joined(first.source, [first, *later]) if later else first, reader
 
