@@ -1,20 +1,18 @@
 """Reads JSON lines into blocks of columns, in which numbers stay numbers."""
 
-import math
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import compress, islice
+from itertools import compress
 from types import NoneType
-from typing import Any, Final, Self
+from typing import Any, Final
 
 import numpy as np
-from attrs import Factory, define, frozen
+from attrs import frozen
 
 from gossipfl.common.arrays import Float64Array, Mask
 from gossipfl.data.cells.numbers import FLOAT32_MAX, Decimal
 from gossipfl.data.cells.plain_numbers import plain_numbers
 from gossipfl.data.cells.text_array import Offsets, TextArray
 from gossipfl.data.cells.words import clean_text
-from gossipfl.data.readers.text.blocks import BLOCK_CHARS, in_blocks, rows_per_block
 from gossipfl.data.readers.text.layout import Cells
 from gossipfl.data.records.cells import json_cell, leaves, object_values
 
@@ -43,66 +41,12 @@ def read_objects(lines: Iterable[str], first: int) -> Iterator[Entry]:
             yield number, values, line
 
 
-@define
-class ObjectBlock:
-    """Successive objects, without their dictionaries.
-
-    values: of all objects in turn, one for each name.  lines, numbers: from which they were read.
-    broken: the numbers of damaged lines.
-    has_other_names: whether any object has further names, which are left out.
-    """
-
-    names: Sequence[str]
-    values: list[Any] = Factory(list)
-    lines: list[str] = Factory(list)
-    numbers: list[int] = Factory(list)
-    broken: list[int] = Factory(list)
-    has_other_names: bool = False
-
-    @property
-    def grid(self) -> ObjectGrid:
-        return ObjectGrid(self.names, self.values, self.lines)
-
-    def fill(self, entries: Iterable[Entry], chars_max: float = math.inf) -> Self:
-        """Takes entries until their lines have this many characters."""
-        order = list(self.names)
-        known = set(order)
-        values = self.values
-        chars = 0
-        for number, found, line in entries:
-            if not found:
-                self.broken.append(number)
-                continue
-            if [*found] == order:
-                values += found.values()
-            else:
-                values += map(found.get, order)
-                self.has_other_names |= not known.issuperset(found)
-            self.lines.append(line)
-            self.numbers.append(number)
-            chars += len(line)
-            if chars >= chars_max:
-                break
-        return self
-
-
-def object_blocks(entries: Iterator[Entry], names: Sequence[str]) -> Iterator[ObjectBlock]:
-    """The first block sets the offset of large numbers. So it is measured by its cells, like that
-    of all other records. That would be slow for the others.
-    """
-    block = ObjectBlock(names).fill(next(in_blocks(entries, len(names), _cell_chars), []))
-    while block.numbers or block.broken:
-        yield block
-        block = ObjectBlock(names).fill(islice(entries, rows_per_block(len(names))), BLOCK_CHARS)
-
-
-def _cell_chars(entry: Entry) -> int:
-    return sum(map(len, map(json_cell, entry[1].values())))
-
-
 @frozen
 class ObjectGrid:
-    """A `Grid` of objects; see `ObjectBlock`."""
+    """A `Grid` of successive objects, without their dictionaries.
+
+    values: of all objects in turn, one for each name.  lines: from which they were read.
+    """
 
     names: Sequence[str]
     values: list[Any]

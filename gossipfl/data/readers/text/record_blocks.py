@@ -1,10 +1,11 @@
 """Hands the records of a text, such as its JSON lines, to a builder, block by block."""
 
 from collections.abc import Iterator, Sequence
+from itertools import chain, islice
 
-from gossipfl.data.readers.text.blocks import in_blocks
+from gossipfl.data.readers.text.blocks import BLOCK_CHARS, in_blocks, rows_per_block
 from gossipfl.data.readers.text.builder import Builder
-from gossipfl.data.readers.text.objects import Entry, object_blocks
+from gossipfl.data.readers.text.objects import Entry, ObjectGrid
 from gossipfl.data.records.cells import Numbered
 
 
@@ -31,9 +32,26 @@ def add_objects(
     builder: Builder, entries: Iterator[Entry], names: Sequence[str], *, wants_new_names: bool
 ) -> None:
     """The same for JSON lines."""
-    for block in object_blocks(entries, names):
-        if wants_new_names and block.has_other_names:
-            raise NewName
-        for number in block.broken:
-            builder.note_broken(number, 0)
-        builder.add_objects(block.numbers, block.grid)
+    order = list(names)
+    known = set(names)
+    for first in entries:
+        values: list[object] = []
+        lines = []
+        numbers = []
+        chars = 0
+        for number, found, line in chain([first], islice(entries, rows_per_block(len(names)) - 1)):
+            if not found:
+                builder.note_broken(number, 0)
+                continue
+            if [*found] == order:
+                values += found.values()
+            elif wants_new_names and not known.issuperset(found):
+                raise NewName
+            else:
+                values += map(found.get, order)
+            lines.append(line)
+            numbers.append(number)
+            chars += len(line)
+            if chars >= BLOCK_CHARS:
+                break
+        builder.add_objects(numbers, ObjectGrid(names, values, lines))
