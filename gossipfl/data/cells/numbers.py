@@ -38,6 +38,7 @@ _SURE: Final = {
 }
 # The most frequent of them. Most files then need none of the long patterns.
 _USUAL: Final = re.compile(r"-?\d+\.(?:\d{1,2}|\d{4,})")
+_MAY_SHOW_POINT: Final = re.compile(r"\.|,\d+,")
 # Thousands are separated by blanks, apostrophes or the other mark. In India 12,34,567 is a number.
 _GROUPS: Final = {
     mark: re.compile(
@@ -79,9 +80,10 @@ def find_decimal(cells: Iterable[str]) -> Decimal | None:
     """The decimal mark that these cells use, or None if they are ambiguous."""
     found: Counter[Decimal] = Counter()
     counts = Counter(cells)
-    has_commas = "," in "".join(counts)
+    joined = "\n".join(counts)
+    is_unopposed = {".": "," not in joined, ",": not _MAY_SHOW_POINT.search(joined)}
     for cell, count in counts.items():
-        if found["."] and not has_commas:  # no other cell can contradict it
+        if any(is_unopposed[mark] for mark in found):
             break
         text = _tidied(cell) if len(cell) <= LENGTH_MAX else ""
         has_mark = "." in text or "," in text

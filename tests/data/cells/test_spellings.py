@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 import numpy as np
 import pytest
 
+from gossipfl.data.cells import numbers
 from gossipfl.data.cells.counts import are_times, is_doubtful, pass_like, to_seconds
 from gossipfl.data.cells.numbers import NumberParser, find_decimal
 from gossipfl.data.cells.times import parse_times
@@ -48,6 +49,15 @@ def test_several_thousands_separators_identify_the_decimal_mark():
     assert find_decimal(["1.234.567"]) == ","
     assert find_decimal(["12,34,567.5"]) == "."
     assert find_decimal(["1,234"]) is None
+
+
+def test_the_first_decimal_comma_decides_unless_other_cells_can_contradict_it(monkeypatch):
+    assert find_decimal(["2,5", "1,234,567", "2,345,678"]) == "."
+    assert find_decimal(["2,5", "3.5", "4.5"]) == "."
+    examined = []
+    monkeypatch.setattr(numbers, "_tidied", lambda cell: examined.append(cell) or cell)
+    assert find_decimal(f"{n},5" for n in range(1000)) == ","
+    assert examined == ["0,5"]
 
 
 SEVEN = "2025-03-03T07:00:00"

@@ -98,7 +98,7 @@ class Numbers:
         elif isinstance(cells, PlainColumn):
             may_have_commas = cells.decimal == "," or np.count_nonzero(cells.is_odd)
             if self.whole or (self.is_new and may_have_commas):
-                self._find_decimal(cells.texts())
+                self._find_decimal(cells.texts(None if self.whole else FIRST_CELLS))
             block = cells.completed(self.parser)
         else:
             self._find_decimal(cells)
