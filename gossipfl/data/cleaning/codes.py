@@ -230,11 +230,11 @@ def sudden_codes(earlier: Numbers, readings: Numbers) -> Mask:
 
 
 def _are_codes(readings: Numbers) -> Mask:
-    """`np.isin` takes several times as long for the rows of a day."""
-    codes = np.sort(np.round(CODES, 2))
+    """Only the few codes within the range of the readings are compared with each of them."""
+    codes = np.round(CODES, 2)
     rounded = readings.round(2)
-    are_codes: Mask = codes.take(np.searchsorted(codes, rounded), mode="clip") == rounded
-    return are_codes
+    is_near = (codes >= rounded.min(initial=np.inf)) & (codes <= rounded.max(initial=-np.inf))
+    return np.isin(rounded, codes[is_near])
 
 
 def _has_decimals(readings: Numbers) -> bool:

@@ -32,12 +32,13 @@ from gossipfl.errors import DataError
 HEAD_BYTES: Final = 2**16
 # Bytes of history that `read_parts` begins with. That is more than a week of a row each second.
 HISTORY_BYTES: Final = 32 * 2**20
-# Bytes of one such part, and the lines before it that are read again for comparison.
-PART_BYTES: Final = 2**19
+# Bytes of one such part. Each part has a fixed cost for every column.
+PART_BYTES: Final = 2**21
+# The lines before it that are read again for comparison.
 EARLIER_LINES = 30
 EARLIER_BYTES = 2**14
 # Attempts to read the lines around invalid ones, in one part.
-ATTEMPTS_MAX: Final = 64
+ATTEMPTS_MAX: Final = 256
 
 
 @frozen

@@ -56,17 +56,21 @@ class Rhythm:
 
     def add(self, starts: Times, ends: Times) -> None:
         """Note pauses f64[n] that are over, with ascending Unix times."""
-        starts, ends = starts[ends > starts], ends[ends > starts]
+        is_pause = ends > starts
+        starts, ends = starts[is_pause], ends[is_pause]
         if not len(starts):
             return
-        self._first_s = min(self._first_s, starts[0]) if self.count else starts[0]
-        self._first_s = float(self._first_s)
-        self.count = self.count + len(starts)
-        self._steps = np.append(self._steps, (ends - starts)[-STEPS:])[-STEPS:]
-        matter = TIMES * (ends - starts) > LEAST_S
-        pauses = np.concatenate([np.stack([starts[matter], ends[matter]], 1), self._pauses])
-        pauses = pauses[starts[-1] - pauses[:, 1] < 7 * WEEKS * DAY_S]
-        pauses = pauses[np.argsort(pauses[:, 1] - pauses[:, 0], kind="stable")[-PAUSES_MAX:]]
+        self._first_s = float(min(self._first_s, starts[0]) if self.count else starts[0])
+        self.count += len(starts)
+        lengths = ends - starts
+        self._steps = np.append(self._steps, lengths[-STEPS:])[-STEPS:]
+        matter = TIMES * lengths > LEAST_S
+        newest_s = starts[-1]
+        starts = np.append(starts[matter], self._pauses[:, 0])
+        ends = np.append(ends[matter], self._pauses[:, 1])
+        (recent,) = np.nonzero(newest_s - ends < 7 * WEEKS * DAY_S)
+        longest = recent[np.argsort((ends - starts)[recent], kind="stable")[-PAUSES_MAX:]]
+        pauses = np.stack([starts[longest], ends[longest]], 1)
         if self._usual_s is not None and not np.array_equal(pauses, self._pauses):
             self._usual_s = None
         self._pauses = pauses

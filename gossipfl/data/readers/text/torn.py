@@ -6,14 +6,15 @@ no data yet. After the restart, the logger appends its next row to that.
 
 import itertools
 import re
-from collections.abc import Iterator, Sequence
+from collections import deque
+from collections.abc import Iterable, Iterator
 from typing import Final
-
-from gossipfl.data.readers.text.blocks import in_blocks
 
 # Number of lines that show how the last cell of a line is written.
 LINES_MIN = 50
 LINES_MAX = 256
+# Lines that are searched at a time. They are few, because a line can have megabytes.
+STEP: Final = 32
 # Up to a gap after which a row begins or the file ends. NUL bytes that pad a cell are followed by
 # its end.
 _TORN: Final = re.compile(r'.*\0\0(?=[^\0,;\t|"\s]|"[^,;\t|\s]|\Z)')
@@ -36,12 +37,12 @@ class IntactLines:
         return itertools.chain.from_iterable(self._blocks())
 
     def _blocks(self) -> Iterator[list[str]]:
-        earlier: list[str] = []
-        for lines in in_blocks(self._lines, 1, len):
+        earlier = deque[str](maxlen=LINES_MAX)
+        while lines := list(itertools.islice(self._lines, STEP)):
             if "\0" in "".join(lines):
                 lines[:] = map(_after_gap, lines)
             if self._separator is not None:
-                earlier = [*earlier, *lines[-LINES_MAX:]][-LINES_MAX:]
+                earlier += lines
                 if not lines[-1].endswith("\n") and _is_cut(earlier, self._separator):
                     self.is_cut = True
                     del lines[-1]
@@ -53,7 +54,7 @@ def _after_gap(line: str) -> str:
     return line if torn is None else line[torn.end() :]
 
 
-def _is_cut(lines: Sequence[str], separator: str) -> bool:
+def _is_cut(lines: Iterable[str], separator: str) -> bool:
     """Whether the last cell of the last line is only the beginning of one like those above.
 
     Many complete files lack the last line end, so that alone is no sign.
