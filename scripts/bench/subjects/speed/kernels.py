@@ -2,10 +2,11 @@
 
 Run it as scripts/bench/speed kernels [--quick] [--vectors BITS] [--profile] [MODEL ...].
 
-The peak is that of the fastest square matrix product, gossipfl's or NumPy's. All run alternately,
-each in its own process with one thread. The result is the smallest CPU time of a step, because
-other programs on the machine can only increase it. All models are repeated in several passes,
-because a machine can be slow for a while. `training/models.py` lists the models and their targets.
+The peak is that of the fastest square matrix product, gossipfl's or NumPy's, with the same vectors
+as the steps. All run alternately, each in its own process with one thread. The result is the
+smallest CPU time of a step, because other programs on the machine can only increase it. All models
+are repeated in several passes, because a machine can be slow for a while. `training/models.py`
+lists the models and their targets.
 """
 
 import argparse

@@ -18,6 +18,8 @@ WINDOW_S = 0.005
 ROWS = 2048
 RATE = 0.01
 MOMENTUM = 0.9
+# About the time steps through which an error passes before it vanishes. The kernels then stop.
+REACHED = {"gru": 96, "fastgrnn": 192}
 LINE = 16  # entries of a cache line. Products are slower if their matrices do not begin with one.
 
 Run = Callable[[int], np.ndarray | None]  # makes this number of steps; may return the parameters
@@ -30,7 +32,8 @@ class Model:
 
     family: the function that builds it in each trainer, from `shape` (of one example), `classes`
         and `sizes`.
-    products: multiply-adds in the matrix products of one example, forward and backward.
+    products: multiply-adds in the matrix products of one example, forward and backward. Those
+        that gossipfl's kernels skip do not count, or a step could seem to exceed the peak.
     versus_numpy: least speed-up over NumPy, which trains perceptrons only.
     shares: least percentages of the processor's peak, with 128-bit and with wider vectors.
     """
@@ -73,16 +76,14 @@ def perceptron(
 
 
 def recurrent(family: str, times: int, shares: Shares) -> Model:
-    """A recurrent model with 9 channels, 32 units and 6 classes.
-
-    All products count, also those of the time steps that a vanished error does not reach.
-    """
+    """A recurrent model with 9 channels, 32 units and 6 classes."""
     channels = 9
     hidden = 32
     classes = 6
     gates = 3 if family == "gru" else 1
-    step = gates * hidden * (2 * channels + 3 * hidden)
-    products = times * step + 3 * hidden * classes
+    forward = gates * hidden * (channels + hidden)
+    backward = gates * hidden * (channels + 2 * hidden)
+    products = times * forward + min(times, REACHED[family]) * backward + 3 * hidden * classes
     sizes = {"hidden": hidden}
     name = f"{family}_{times}"
     shape = (times, channels)
@@ -92,8 +93,7 @@ def recurrent(family: str, times: int, shares: Shares) -> Model:
 def convolutional(shares: Shares) -> Model:
     """Two 3 x 3 convolutions, each with 2 x 2 pooling, for 28 x 28 grey pixels and 10 classes.
 
-    All products count, even if a trainer avoids those with errors that are always 0. So it can seem
-    to exceed the processor's peak.
+    Only the maximum of each square has an error, so each gradient takes a quarter of the products.
     """
     side = 28
     kernel = 3
@@ -104,7 +104,8 @@ def convolutional(shares: Shares) -> Model:
     quarter = side // 4
     one = side**2 * kernel**2 * first
     two = half**2 * kernel**2 * first * second
-    products = 2 * one + 3 * two + 3 * quarter**2 * second * classes
+    backward = (one + 2 * two) // 4  # the pixels need no gradient
+    products = one + two + backward + 3 * quarter**2 * second * classes
     sizes = {"kernel": kernel, "first": first, "second": second}
     shape = (side, side, 1)
     return Model("cnn_28", "convolutional", shape, classes, sizes, products, shares=shares)

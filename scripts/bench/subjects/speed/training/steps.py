@@ -68,15 +68,19 @@ FAMILIES = {
 }
 
 
+def spec_of(model: Model, *, rounded: bool = False) -> Sequential:
+    layers = (*FAMILIES[model.family](**model.sizes), Dense(model.classes))
+    if rounded:
+        layers = quantised(layers)
+    return Sequential(*layers, shape=model.shape, loss="cross-entropy")
+
+
 def make_kernels(model: Model, *, rounded: bool = False) -> Run:
     """Returns a function that trains for a number of steps. `rounded` trains for int8."""
     features, classes = rows(model)
     names = tuple(f"x{i}" for i in range(model.inputs))
     dataset = Dataset(features=features, targets=classes, columns=names, source="benchmark")
-    layers = (*FAMILIES[model.family](**model.sizes), Dense(model.classes))
-    if rounded:
-        layers = quantised(layers)
-    spec = Sequential(*layers, shape=model.shape, loss="cross-entropy")
+    spec = spec_of(model, rounded=rounded)
     parameters = spec.initial(0)
     zeros = np.zeros(spec.parameters, np.float32)
     trainers: dict[int, Trainer] = {}
