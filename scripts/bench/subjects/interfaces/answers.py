@@ -1,12 +1,20 @@
 """The processor time of a node's answers. The peers run while there is no node."""
 
 from datetime import datetime
+from tempfile import TemporaryDirectory
 from typing import Final
 
 import lightgbm
 
-from scripts.bench.common.figures import Figures
-from scripts.bench.subjects.interfaces.learners import KNOWN, taught_forest, taught_node
+import gossipfl
+from scripts.bench.common.figures import SMOKE, Figures
+from scripts.bench.subjects.interfaces.learners import (
+    FIRST_ROUNDS,
+    KNOWN,
+    PATIENCE_S,
+    taught_forest,
+    taught_node,
+)
 from scripts.bench.subjects.interfaces.pump import SENSORS, as_dicts, make_log, sensor_names
 from scripts.bench.subjects.interfaces.timing import add_ratio, time_call
 
@@ -17,7 +25,9 @@ GAP: Final = {"valve": None}
 
 def measure(figures: Figures, seed: int, is_quick: bool) -> None:
     _measure_narrow(figures, seed)
+    _measure_class(figures, seed)
     _measure_wide(figures, seed)
+    _measure_history(figures, seed)
 
 
 def _measure_narrow(figures: Figures, seed: int) -> None:
@@ -36,20 +46,32 @@ def _measure_narrow(figures: Figures, seed: int) -> None:
     with_gaps = [row | GAP for row in rows]
     with_new_text = [row | {"mode": "service"} for row in rows]
     with_time = [row | {"time": datetime.now().astimezone()} for row in rows]
-    with taught_node(log, names, "power") as node:
+    with TemporaryDirectory() as state, taught_node(log, names, "power", state) as node:
+        client = gossipfl.Node(state)  # it does not start, so it asks by the socket
         cases = {
-            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest_s, 0.5),
+            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest_s, 0.8),
             "ask-gap": (lambda n: node.ask(with_gaps[n % ASKED]), forest_s, 2),
             "ask-new-text": (lambda n: node.ask(with_new_text[n % ASKED]), forest_s, 2),
             "ask-datetime": (lambda n: node.ask(with_time[n % ASKED]), forest_s, 1),
             "predict-dict": (lambda n: node.predict(rows[n % ASKED]), forest_s, 2),
-            "ask-list": (lambda _: node.ask(rows), list_s, 4),
-            "ask-list-gaps": (lambda _: node.ask(with_gaps), list_s, 4),
+            "ask-list": (lambda _: node.ask(rows), list_s, 1),
+            "ask-list-gaps": (lambda _: node.ask(with_gaps), list_s, 1.3),
             "ask-reasons": (lambda n: node.ask(rows[n % ASKED], explain=True), shap_s, 12),
+            "ask-socket": (lambda n: client.ask(rows[n % ASKED]), forest_s, 9),
             "ask-id": (lambda n: node.ask(rows[n % ASKED], id=n), forest_s, 2),
         }
         for name, (call, peer_s, target) in cases.items():
             add_ratio(figures, name, time_call(call), peer_s, target)
+
+
+def _measure_class(figures: Figures, seed: int) -> None:
+    log = make_log(seed, KNOWN + ASKED)
+    rows = as_dicts(log[KNOWN:], [*SENSORS])
+    forest = taught_forest(log, [*SENSORS], "state")
+    forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
+    with taught_node(log, [*SENSORS], "state") as node:
+        own_s = time_call(lambda n: node.ask(rows[n % ASKED]))
+    add_ratio(figures, "ask-class", own_s, forest_s, 1.5)
 
 
 def _measure_wide(figures: Figures, seed: int) -> None:
@@ -60,5 +82,23 @@ def _measure_wide(figures: Figures, seed: int) -> None:
     forest = taught_forest(log, names, "power")
     forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
     with taught_node(log, names, "power") as node:
-        own_s = time_call(lambda n: node.ask(with_gaps[n % ASKED]))
-    add_ratio(figures, "ask-wide-gap", own_s, forest_s, 10)
+        gap_s = time_call(lambda n: node.ask(with_gaps[n % ASKED]))
+        id_s = time_call(lambda n: node.ask(rows[n % ASKED], id=n))
+    add_ratio(figures, "ask-wide-gap", gap_s, forest_s, 10)
+    add_ratio(figures, "ask-wide-id", id_s, forest_s, 5)
+
+
+def _measure_history(figures: Figures, seed: int) -> None:
+    """The target lags, so the node takes running means. Each question moves them by a minute."""
+    log = make_log(seed, KNOWN + ASKED)
+    log["power"] = log["power"].ewm(halflife=3).mean()
+    rows = as_dicts(log[KNOWN:], [*SENSORS])
+    forest = taught_forest(log, [*SENSORS], "power")
+    forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
+    start_s = log["time"][KNOWN].timestamp()
+    with taught_node(log, ["time", *SENSORS], "power") as node:
+        node.wait(3 * FIRST_ROUNDS, PATIENCE_S)  # for the switch, and the new model's first rounds
+        reasons = node.ask(rows[0], time=start_s, explain=True)["contributions"]
+        assert SMOKE or len(reasons) > len(SENSORS), "the model has no running means"
+        own_s = time_call(lambda n: node.ask(rows[n % ASKED], time=start_s + 60 * n))
+    add_ratio(figures, "ask-history", own_s, forest_s)

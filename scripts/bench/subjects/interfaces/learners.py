@@ -18,11 +18,13 @@ PATIENCE_S: Final = 600
 
 
 @contextmanager
-def taught_node(log: pd.DataFrame, names: list[str], target: str) -> Iterator[gossipfl.Node]:
+def taught_node(
+    log: pd.DataFrame, names: list[str], target: str, state: str | None = None
+) -> Iterator[gossipfl.Node]:
     """A real node with default settings, in this process."""
     with (
-        tempfile.TemporaryDirectory() as state,
-        gossipfl.Node(state, target=target, listen="127.0.0.1:0", mdns=False) as node,
+        tempfile.TemporaryDirectory() as scratch,
+        gossipfl.Node(state or scratch, target=target, listen="127.0.0.1:0", mdns=False) as node,
     ):
         node.learn(log[target][:KNOWN].tolist(), readings=as_dicts(log[:KNOWN], names))
         node.wait(FIRST_ROUNDS, PATIENCE_S)
