@@ -130,8 +130,7 @@ class Endpoint:
         """See `Published.offer_ids`. Any thread can call this."""
         if self._ids is None:
             return True
-        read = partial(self._read_offered, reader, jump, now_s)
-        return self._ids.offer(requests, read, len(reader.inputs))
+        return self._ids.offer(requests, partial(self._read_offered, reader, jump, now_s))
 
     def _read_offered(
         self, reader: Reader, jump: tuple[int, int], now_s: float, request: Document
@@ -141,7 +140,7 @@ class Endpoint:
         try:
             return self._to_keep(question, read_inputs, reader.spelling, now_s, jump)
         except Refusal:  # it has been answered, so the model's own inputs are valid
-            found = find_time(question.rows[-1], question.time_s, now_s, reader.zone)
+            found = find_time(question, now_s, reader.zone)
             return Asked(read_inputs(), now_s, reader.spelling, found.time_s, (), found.date_s)
 
     async def predict(
@@ -225,7 +224,7 @@ class Endpoint:
         jump: see `NodeStart.find_jump`. Default: the present one.
         """
         stage = self._stage
-        found = find_time(question.rows[-1], question.time_s, now_s, stage.given.zone)
+        found = find_time(question, now_s, stage.given.zone)
         rows = stage.rows_to_store(question, found, read_inputs)
         jump = jump or self._context.environment.start.find_jump(now_s)
         as_given = mark_question(question, rows[-1], stage.targets, stage.given.zone, jump)

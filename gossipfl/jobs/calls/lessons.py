@@ -22,7 +22,7 @@ from gossipfl.fleet.words import moment, stretch
 from gossipfl.jobs.calls.limits import AHEAD_S, READINGS_MAX, TEXT_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import Question, Truth, read_question, read_written_time
-from gossipfl.jobs.calls.times import FoundTime, find_time
+from gossipfl.jobs.calls.times import FoundTime, find_clock
 from gossipfl.sources.lessons.calls.rows import is_date
 from gossipfl.sources.lessons.results.store import Overflow
 
@@ -109,7 +109,7 @@ def all_readings(
     if len(readings) > READINGS_MAX:
         raise Refusal("readings", f"a row has at most {READINGS_MAX} of them", UNFIT)
     names = _choose_names((*readings,), (*targets, *given.left_out))
-    row = _take_readings(readings, names, found.key)
+    row = _take_readings(question, names, found.key)
     if question.parts:
         row = _without_attachments(row, {*question.parts}, inputs)
     if all(cell is None for cell in row.values()):
@@ -119,9 +119,10 @@ def all_readings(
     return row if found.taken_s is None else {**row, MOMENT: found.taken_s}
 
 
-def with_numbers(row: Row, read_inputs: Callable[[], list[Row]]) -> Row:
+def with_numbers(row: Row, question: Question, read_inputs: Callable[[], list[Row]]) -> Row:
     """The row with texts such as "68 °F" as the numbers that the model has read in them."""
-    texts = [key for key, cell in row.items() if type(cell) is str and _DIGIT.search(cell)]
+    cells = ((key, row.get(key)) for key in question.unusual)
+    texts = [key for key, cell in cells if type(cell) is str and _DIGIT.search(cell)]
     # The next model can have another unit for a time of day.
     texts = [key for key in texts if read_clock(str(row[key])) is None]
     if not texts:
@@ -143,14 +144,14 @@ def mark_question(
     # A Unix time can come as a text. `as_meant` remembers texts, so it gets no long one.
     if key is not None and isinstance(readings[key], str) and len(readings[key]) <= TEXT_MAX:
         timed = {**readings, key: as_meant(readings[key])}
-        if _find_clock(timed, zone) is not None:
+        if find_clock(timed, zone) is not None:
             readings = timed
-    clock = _find_clock(readings, zone)
+    clock = key and find_clock(readings, zone)
     written_s = question.written_s
     if written_s is None and clock is not None:
         written_s = read_written_time(readings, clock)
     names = _choose_names((*readings,), (*targets,))
-    row = _take_readings(readings, names, clock)
+    row = _take_readings(question, names, clock)
     if {**row, MOMENT: None} == {**stored, MOMENT: None}:
         return mark_unchanged(written_s, jump)
     return mark_given(row, written_s, jump)
@@ -202,7 +203,7 @@ def describe_misnamed(question: Question, reader: Reader, targets: Sequence[str]
 
 def _find_meant(question: Question, targets: Sequence[str], given: FileFormat) -> set[str | None]:
     """The keys that are meant to be no inputs."""
-    clock = _find_clock(question.rows[-1], given.zone)
+    clock = find_clock(question.rows[-1], given.zone)
     return {clock, *map(Names(question.rows[-1]).find, (*targets, *given.left_out))}
 
 
@@ -212,15 +213,11 @@ def _has_content(value: object) -> bool:
     return value is not None and not (isinstance(value, float) and math.isnan(value))
 
 
-def _find_clock(readings: Document, zone: ZoneInfo | None) -> str | None:
-    """The key of a reading that states their time."""
-    return time_key(readings) and find_time(readings, None, 0.0, zone).key
-
-
-def _take_readings(readings: Document, names: Sequence[str], clock: str | None) -> Row:
+def _take_readings(question: Question, names: Sequence[str], clock: str | None) -> Row:
+    readings = question.rows[-1]
     row = {**readings} if len(names) == len(readings) else {key: readings[key] for key in names}
-    for key, value in row.items():
-        if type(value) is not float or not -NUMBER_MAX <= value <= NUMBER_MAX:
+    for key, value in question.unusual.items():
+        if key in row:
             row[key] = _reading(value)
     row.pop(clock or "", None)
     return row

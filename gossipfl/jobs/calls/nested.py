@@ -7,7 +7,7 @@ from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import stated_unit, unit_of_name
 from gossipfl.data.records.documents.layouts import time_key
 from gossipfl.data.records.documents.leaves import TOO_MANY, flatten
-from gossipfl.data.records.keys import SECRET, TIME, why_no_reading
+from gossipfl.data.records.keys import SECRET, TIME, UNIX_S_MIN, why_no_reading
 from gossipfl.data.records.values import LeftOut, Quantity
 from gossipfl.data.sampling.origin import DATED_FROM_S
 from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
@@ -22,9 +22,11 @@ class FlatRow(NamedTuple):
     """readings: by names such as "weather.wind".  opened: the keys of objects and lists.
 
     parts: the names of their readings.  left_out: those of their other members.
+    unusual: all readings but floats that are too small for a Unix time. Only they need checks.
     """
 
     readings: Document
+    unusual: Document
     opened: tuple[str, ...] = ()
     parts: tuple[str, ...] = ()
     left_out: tuple[str, ...] = ()
@@ -32,9 +34,10 @@ class FlatRow(NamedTuple):
 
 def flatten_row(row: Document) -> FlatRow:
     """Plain members stay as they are, and have the first right to their names. Raises Refusal."""
-    if _NESTED.isdisjoint(map(type, row.values())):
-        return FlatRow(row)
-    nested = {key: value for key, value in row.items() if type(value) in _NESTED}
+    unusual = _find_unusual(row)
+    nested = {key: value for key, value in unusual.items() if type(value) in _NESTED}
+    if not nested:
+        return FlatRow(row, unusual)
     _check_single(nested)
     readings = {key: value for key, value in row.items() if key not in nested}
     parts = []
@@ -53,7 +56,11 @@ def flatten_row(row: Document) -> FlatRow:
         else:
             readings[heading] = value
             parts.append(heading)
-    return FlatRow(readings, tuple(nested), tuple(parts), tuple(left_out))
+    return FlatRow(readings, _find_unusual(readings), tuple(nested), tuple(parts), tuple(left_out))
+
+
+def _find_unusual(row: Document) -> Document:
+    return {key: x for key, x in row.items() if type(x) is not float or not abs(x) < UNIX_S_MIN}
 
 
 def _check_single(nested: Document) -> None:

@@ -24,6 +24,7 @@ from gossipfl.data.preprocessing.named_rows import (
 )
 from gossipfl.data.preprocessing.running_means import RunningMeans
 from gossipfl.data.records.documents.layouts import time_key
+from gossipfl.data.results.lesson_time import find_date
 from gossipfl.data.schema import Schema
 from gossipfl.data.table import number_column
 from gossipfl.data.transforms.statistics import Scale
@@ -33,7 +34,6 @@ from gossipfl.jobs.calls.limits import READINGS_MAX, UNFIT, Document, Refusal
 from gossipfl.jobs.calls.nested import FOR_SEVERAL_ROWS
 from gossipfl.jobs.calls.plans import Plan, Plans, Spelling, as_block, read_cell, refuse_cell
 from gossipfl.jobs.calls.requests import Question, read_readings, read_time
-from gossipfl.jobs.calls.times import find_time
 from gossipfl.jobs.calls.values import SCALARS, as_json
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference.cells import GAP, TOO_LARGE
@@ -316,10 +316,10 @@ class Reader:
         key = time_key(row)
         if time_s or key in self.inputs:
             return time_s or now_s
-        found = find_time(row, None, now_s, self.zone)
-        if key is not None and found.key is None:
-            read_time(row, key, self.zone)  # says why it is no time
-        return found.taken_s or now_s
+        if key is not None:
+            return read_time(row, key, self.zone)
+        date_s, is_of_sample = find_date(row, now_s, self.zone)
+        return date_s if is_of_sample else now_s
 
     def _without_readings(self) -> Refusal:
         pairs = self.written_names.items()

@@ -44,7 +44,7 @@ _TOO_LARGE: Final = HTTPStatus.REQUEST_ENTITY_TOO_LARGE
 class Question(NamedTuple):
     """rows: readings by name, the newest last.  level: of the interval, in percent.
 
-    opened, parts, left_out: see `FlatRow`.  written_s: `time_s`, if the zone were UTC.
+    unusual, opened, parts, left_out: see `FlatRow`.  written_s: `time_s`, if the zone were UTC.
     """
 
     rows: list[Document]
@@ -52,10 +52,11 @@ class Question(NamedTuple):
     explains: bool
     level: float
     time_s: float | None
-    opened: tuple[str, ...] = ()
-    parts: tuple[str, ...] = ()
-    left_out: tuple[str, ...] = ()
-    written_s: float | None = None
+    written_s: float | None
+    unusual: Document
+    opened: tuple[str, ...]
+    parts: tuple[str, ...]
+    left_out: tuple[str, ...]
 
     def name_ignored(self, unused: list[str]) -> list[str]:
         """These readings and the members that are none. Wholly unused objects go by their keys."""
@@ -167,9 +168,11 @@ def _flatten(
     written_s: float | None,
 ) -> Question:
     flat = [*map(flatten_row, rows)]
-    _, opened, parts, left_out = flat[-1]
+    _, unusual, opened, parts, left_out = flat[-1]
     rows = [row.readings for row in flat]
-    return Question(rows, name, explains, level, time_s, opened, parts, left_out, written_s)
+    return Question(
+        rows, name, explains, level, time_s, written_s, unusual, opened, parts, left_out
+    )
 
 
 def is_level(level: Any) -> bool:

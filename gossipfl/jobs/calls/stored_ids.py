@@ -16,8 +16,8 @@ from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.lessons.results.store import ResultStore
 
-# The inputs of the requests that other threads can leave for the node's, which then reads them all.
-OFFERED_MAX: Final = 4000
+# Requests that other threads can leave for the node's, which then reads them without a pause.
+OFFERED_MAX: Final = 200
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "
     "the readings that are asked with it from now on"
@@ -33,18 +33,15 @@ class StoredIds:
         self._store = store
         self._waiting: WaitingIds | None = None
         self._turn = trio.Lock()
-        self._offered: list[tuple[list[Document], Callable[[Document], Asked]]] = []
-        self._offered_inputs = 0
+        self._offered: list[tuple[Document, Callable[[Document], Asked]]] = []
         self._offering = threading.Lock()
         self._takes_offers = True
 
-    def offer(
-        self, requests: list[Document], read: Callable[[Document], Asked], inputs: int
-    ) -> bool:
+    def offer(self, requests: list[Document], read: Callable[[Document], Asked]) -> bool:
         """Like `add`, in any thread. Returns False, with no effect, if they need `add`.
 
         That is so for an id that gets a new meaning, which has to be on the disk before the reply.
-        read: is called later, in the node's thread.  inputs: the number that each request has.
+        read: is called later, in the node's thread.
         """
         waiting = self._waiting
         if waiting is None:
@@ -53,10 +50,9 @@ class StoredIds:
             if not waiting.is_new(str(request["id"])):
                 return False
         with self._offering:
-            if not self._takes_offers or self._offered_inputs >= OFFERED_MAX:
+            if not self._takes_offers or len(self._offered) >= OFFERED_MAX:
                 return False
-            self._offered.append((requests, read))
-            self._offered_inputs += inputs * len(requests)
+            self._offered += [(request, read) for request in requests]
         return True
 
     def refuse_offers(self) -> None:
@@ -68,11 +64,9 @@ class StoredIds:
         with self._offering:
             offered = self._offered
             self._offered = []
-            self._offered_inputs = 0
-        for requests, read in offered:
-            for request in requests:
-                with suppress(Refusal):  # its result is then refused, and names the id
-                    waiting.add(str(request["id"]), read(request), {})
+        for request, read in offered:
+            with suppress(Refusal):  # its result is then refused, and names the id
+                waiting.add(str(request["id"]), read(request), {})
 
     async def open(self) -> WaitingIds:
         if self._waiting is None:

@@ -218,7 +218,7 @@ class WithModel:
         if self._source.is_live and reader.schema.has_sparse_rows and len(question.rows) == 1:
             unnamed, _ = reader.find_misnamed(question.rows[0])
             if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
-                found = find_time(question.rows[0], question.time_s, now_s, self.given.zone)
+                found = find_time(question, now_s, self.given.zone)
                 return [all_readings(question, found, self.targets, self.given)]
         try:
             return reader.check(question, now_s)
@@ -237,7 +237,7 @@ class WithModel:
             inputs = read_inputs()[0] if question.parts else ()
             with suppress(Refusal):  # the model's own inputs are valid
                 row = all_readings(question, found, self.targets, self.given, inputs)
-                return [with_numbers(row, read_inputs)]
+                return [with_numbers(row, question, read_inputs)]
         return read_inputs()
 
     async def find_timed(self, truth: Truth) -> list[Result]:

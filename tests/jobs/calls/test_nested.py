@@ -68,7 +68,7 @@ def test_a_lesson_names_the_readings_that_it_loses():
     request = {"value": row, "id": 7}
     assert has_readings(request, ["y"])
     question, value = read_lesson(request, ["y"], None)
-    kept = all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN)
+    kept = all_readings(question, find_time(question, 0, None), ["y"], PLAIN)
     assert value == {"y": 1}
     assert find_ignored(question, kept, ["y"], PLAIN) == ["note", "huge", "none"]
 
@@ -83,14 +83,14 @@ def test_a_lesson_names_the_readings_that_it_loses():
 )
 def test_an_object_beside_plain_readings_adds_no_input(plain, inputs, names, ignored):
     question = read_question({"readings": plain | {"radio": {"level": 3, "noise": 4}}}, None)
-    kept = all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN, inputs)
+    kept = all_readings(question, find_time(question, 0, None), ["y"], PLAIN, inputs)
     assert [*kept] == names
     assert find_ignored(question, kept, ["y"], PLAIN) == ignored
 
 
 def test_a_wrapped_message_keeps_all_its_readings():
     question = read_question({"readings": {"data": {"a": 1, "weather": {"wind": 2}}}}, None)
-    assert all_readings(question, find_time(question.rows[-1], None, 0, None), ["y"], PLAIN) == {
+    assert all_readings(question, find_time(question, 0, None), ["y"], PLAIN) == {
         "a": 1,
         "weather.wind": 2,
     }
