@@ -157,11 +157,11 @@ def _read_array(
         check_order(examples, schema, given, scale)
     warn_caller(_other_unit(examples, schema))
     warn_caller(_without_texts(examples, schema))
-    if examples.size and examples.dtype.kind == "f":
+    if examples.dtype.kind == "f" and np.isnan(examples).any():
         empty = np.asarray(np.isnan(examples.reshape(len(examples), -1)).all(1))
         inputs = evolve(inputs, empty=empty) if empty.any() else inputs
         warn_caller(without_readings(int(empty.sum())))
-        if examples.shape[1:] == (schema.width,) and np.isnan(examples).any():
+        if examples.shape[1:] == (schema.width,):
             lanes = zip(schema.row_columns or schema.names, schema.places, strict=False)
             firsts = ((x, at[0]) for x, at in lanes if x not in schema.machine_columns)
             inputs = evolve(inputs, gaps={x: np.isnan(examples[:, place]) for x, place in firsts})

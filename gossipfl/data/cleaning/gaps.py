@@ -32,6 +32,7 @@ from gossipfl.data.table import Column, count_rows
 # Distance of a code from the mean of earlier readings, in deviations.
 FAR_IF_RARE: Final = 3.0
 FAR_IF_COMMON: Final = 10.0
+CODE_DISTANCES: Final = np.where(np.arange(len(CODES)) < len(RARE), FAR_IF_RARE, FAR_IF_COMMON)
 # Number of earlier rows of a stream with which a new one is compared.
 RECENT_ROWS: Final = 200
 _AS_READ: Final = frozenset((*CODES, *np.array(CODES, np.float32).tolist()))
@@ -132,9 +133,8 @@ def lone_codes(values: Numbers, offset: float, distances: Numbers) -> Mask:
     found: Mask = distances > FAR_IF_RARE
     if found.any():
         codes = (np.array(CODES) - offset).astype(values.dtype)
-        far = values[found]
-        is_common = np.isin(far, codes[len(RARE) :]) & (distances[found] > FAR_IF_COMMON)
-        found[found] = np.isin(far, codes[: len(RARE)]) | is_common
+        is_code = values[found, None] == codes
+        found[found] = (is_code & (distances[found, None] > CODE_DISTANCES)).any(1)
     return found
 
 

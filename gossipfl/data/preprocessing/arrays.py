@@ -290,9 +290,9 @@ def _floats(array: Array, where: str, *, gaps: bool = True) -> NDArray[np.float3
         raise DataError(f"{where}: holds {array.dtype}; convert it to numbers")
     with np.errstate(over="ignore"):  # overflow gives infinity, which is reported below
         numbers = np.ascontiguousarray(array, np.float32)
-    bad = np.argwhere(np.isinf(numbers) if gaps else ~np.isfinite(numbers))
-    if bad.size:
-        row, column = bad[0]
+    is_bad = np.isinf(numbers) if gaps else ~np.isfinite(numbers)
+    if is_bad.any():
+        row, column = np.argwhere(is_bad)[0]
         raise DataError(
             f"{where}, row {row}, column {column}: {array[row, column]} is not a finite float32; "
             "correct it or drop the row"

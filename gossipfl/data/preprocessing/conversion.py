@@ -15,8 +15,8 @@ from numpy.typing import NDArray
 from gossipfl.common.arrays import Float32Array, Float64Array, Mask
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
 from gossipfl.data.cells.opaque_texts import find_text
-from gossipfl.data.cleaning.codes import CODES, RARE
-from gossipfl.data.cleaning.gaps import FAR_IF_COMMON, FAR_IF_RARE
+from gossipfl.data.cleaning.codes import CODES
+from gossipfl.data.cleaning.gaps import CODE_DISTANCES
 from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.dataset import PIECE_CELLS
 from gossipfl.data.format import FileFormat
@@ -38,7 +38,6 @@ WEEK_BEGINS_S: Final = 3 * 86_400.0
 BLOCK_ROWS_MIN: Final = 512
 NO_TIMES: Final = np.zeros(0)
 _CODES: Final = np.array(CODES)
-_LIMITS: Final = np.where(np.arange(len(CODES)) < len(RARE), FAR_IF_RARE, FAR_IF_COMMON)
 States = NDArray[np.uint8]
 
 
@@ -101,7 +100,7 @@ class Conversion:
             settled=_rounded(_padded([origin.settled for origin in origins]), sizes),
             stated=_padded([origin.stated for origin in origins]).astype(np.float32),
             suspects=_rounded(_CODES - table[:, reference.BASE, None], sizes),
-            limits=_LIMITS,
+            limits=CODE_DISTANCES,
             reach=REACH,
             steps=np.array(steps, np.float64).reshape(-1, 3),
             vectors=vectors,

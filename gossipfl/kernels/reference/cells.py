@@ -137,7 +137,7 @@ def _read_numbers(plan: Plan, cells: Any, times: Any) -> tuple[Any, Any]:
     is_apart = distances > plan.limits[0]
     if not is_apart.any():
         return inputs, None
-    rows, columns = np.nonzero(is_apart)
+    columns, rows = np.divmod(np.flatnonzero(is_apart.T), len(cells))  # np.nonzero is slow in 2D
     is_equal = cells[rows, columns, None] == plan.suspects[columns]
     is_code = (is_equal & (distances[rows, columns, None] > plan.limits)).any(1)
     inputs[rows[is_code], columns[is_code]] = np.nan
