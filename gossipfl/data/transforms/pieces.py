@@ -138,10 +138,6 @@ class Pieces:
         return (self.inputs(int(np.prod(raw))),)
 
     def transform(self, features: Float32Array) -> Float32Array:
-        if len(features) == 1:  # NumPy is twice as quick for vectors that it need not broadcast
-            row = features[0]
-            shares = _shares(row.take(self.columns), self.table)
-            return np.concatenate((row, shares), dtype=np.float32)[None]
         width = features.shape[1]
         found = np.empty((len(features), self.inputs(width)), np.float32)
         found[:, :width] = features

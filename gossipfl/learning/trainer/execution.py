@@ -243,10 +243,10 @@ def predict(spec: Sequential, parameters: Float32Array, features: Float32Array) 
 
 def forward(spec: Sequential, parameters: Float32Array, features: Float32Array) -> Float32Array:
     """The outputs of `predict`, but with values at the scale at which they are learnt."""
-    check("parameters", parameters, np.float32, (spec.parameters,))
     check("features", features, np.float32, (None, spec.inputs))
-    if len(features) == 1:
-        return _forward_one(spec.plan(1), parameters, features)
+    if len(features) == 1:  # to clear the workspace of a batch would take longer than the model
+        return forward_each(spec, parameters)(features[0])[None].copy()
+    check("parameters", parameters, np.float32, (spec.parameters,))
     plan = spec.plan(PREDICT_BATCH)
     out = np.empty((len(features), spec.outputs), np.float32)
     workspace = aligned_zeros(plan.workspace)
@@ -259,14 +259,6 @@ def forward(spec: Sequential, parameters: Float32Array, features: Float32Array) 
         steps.run_forward(program, parameters, workspace, len(rows))
         out[start : start + PREDICT_BATCH] = outputs[: len(rows)]
     return out
-
-
-def _forward_one(plan: Plan, parameters: Float32Array, row: Float32Array) -> Float32Array:
-    """Calls have one row. To clear the workspace of a batch would take longer than the model."""
-    workspace = aligned_zeros(plan.workspace)
-    workspace[_source(plan, 0, 1)] = row
-    steps.run_forward(_program(plan, layout.SGD), parameters, workspace, 1)
-    return workspace[None, _source(plan, -1, 1)].copy()
 
 
 def forward_each(
