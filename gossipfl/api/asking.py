@@ -7,7 +7,6 @@ import numpy as np
 from attrs import evolve
 from numpy.typing import NDArray
 
-from gossipfl.answers.assessing.assessment import Outputs
 from gossipfl.answers.trained import UsableModel
 from gossipfl.api.batches import as_rows, make_requests
 from gossipfl.common.arrays import Mask
@@ -40,15 +39,15 @@ def read_named(rows: list[Any], schema: Schema, given: FileFormat, scale: Scale 
     return evolve(of_examples(SOURCE, examples.inputs), gaps=_find_gaps(examples, reader))
 
 
-def predict_named(answerer: Answerer, rows: list[Any], outputs: Outputs) -> NDArray[Any]:
-    """`Model.predict` of the same.  outputs: runs the model. Raises DataError."""
+def predict_named(answerer: Answerer, rows: list[Any]) -> NDArray[Any]:
+    """`Model.predict` of the same. Raises DataError."""
     examples = answerer.read(_as_requests(rows, answerer.reader), time.time())
     if gaps := _find_gaps(examples, answerer.reader):
         inputs = evolve(of_examples(SOURCE, examples.inputs), gaps=gaps)
         warn_caller(notes_on_absent(inputs, answerer.base.local_columns))
     manifest = answerer.base.manifest
     answers = task_of(manifest.schema).answers
-    return answers.from_outputs(manifest, outputs(examples.inputs))
+    return answers.from_outputs(manifest, answerer.outputs(examples.inputs))
 
 
 def _as_requests(rows: list[Any], reader: Reader) -> list[Any]:

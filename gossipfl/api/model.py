@@ -176,7 +176,7 @@ class Model:
         if sure is None and not int8 and (rows := as_named(readings)):
             from gossipfl.api.asking import predict_named
 
-            found = predict_named(self._find_answerer(), rows, self.trained.outputs)
+            found = predict_named(self._find_answerer(), rows)
             return with_numbered_names(found, self.classes)
         answers = (Model(self.trained.integers(), self._given) if int8 else self)._answers
         if sure is not None:

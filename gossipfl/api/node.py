@@ -447,9 +447,8 @@ class Node:
             if (published := find_published(own, task, machine)) is not None:
                 if published.warnings:
                     warn_caller(published.warnings)
-                answerer = published.answerer
-                found = predict_named(answerer, rows, answerer.outputs)
-                return with_numbered_names(found, answerer.classes)
+                found = predict_named(published.answerer, rows)
+                return with_numbered_names(found, published.answerer.classes)
         return self.model(task, machine=machine).predict(readings, sure=sure)
 
     def ask(

@@ -191,7 +191,7 @@ MAKE_INPUTS = Signature(
 
 # See `Tables` in reference/answers.py.
 _TABLES = (
-    (read(F8, 2), F8, read(F4, 3), read(I8), read(F4, 2)),  # scales, lines and pieces
+    (read(F8, 2), F8, read(F4, 3), read(I8), read(F8), read(F4, 2)),  # scales, lines and curves
     (read(I8), read(F4)),  # layers
     (read(F8, 2), F8, I8),  # targets
     (read(I8), read(F8, 2), F8),  # ranges
@@ -199,5 +199,5 @@ _TABLES = (
     (read(I8), read(F8), read(F4, 2), _IMPUTER),  # doubts
     (read(F4, 2), read(F8), read(F4, 2), read(F4)),  # further units
 )
-_ASKED = (read(F8), F8), (read(F4, 2), read(U1, 2))
-ANSWER_ROWS = Signature(I8, (*_TABLES, *_ASKED, written(F8), written(F8, 2), written(F8, 2)))
+_ASKED = (read(F8), F8), (read(F4, 2), read(U1, 2), I8), (written(F8, 2), written(F4, 2))
+ANSWER_ROWS = Signature(I8, (*_TABLES, *_ASKED, written(F8, 2), written(F8, 2)))

@@ -8,6 +8,7 @@ import numpy as np
 from attrs import frozen
 from numpy.typing import NDArray
 
+from gossipfl.answers.assessing.in_kernel import outputs_of_table
 from gossipfl.answers.trained import UsableModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.listing import count_of
@@ -44,7 +45,7 @@ class Answers:
         inputs = self.read(readings)
         if not len(inputs.values):
             return np.empty((0, self.model.manifest.model().outputs), np.float32)
-        outputs = self.model.outputs(inputs.values)
+        outputs = outputs_of_table(self.model, inputs.values)
         if inputs.empty is None:
             return outputs
         return np.where(inputs.empty[:, None], np.float32(np.nan), outputs)

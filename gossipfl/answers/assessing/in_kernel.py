@@ -6,6 +6,7 @@ For one row, the calls of NumPy in `assess` take a hundred times as long as thei
 import copy
 import math
 import struct
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, NamedTuple, Self
 
@@ -15,7 +16,7 @@ from gossipfl.answers.assessing.assessment import RowAssessment, columns_of
 from gossipfl.answers.assessing.columns import Columns
 from gossipfl.answers.measured.intervals import LEVELS, Intervals, level_weights, normal_width
 from gossipfl.answers.trained import TrainedModel, UsableModel
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
 from gossipfl.data.preprocessing.conversion import States
 from gossipfl.data.transforms.basis import SCALED_MAX, Basis, ExampleScale, Identity
 from gossipfl.data.transforms.imputation import NO_TABLES
@@ -27,8 +28,11 @@ from gossipfl.kernels.reference.answers import BEYOND, REPLACED, TOO_LARGE, WORK
 from gossipfl.kernels.reference.cells import GAP, UNKNOWN
 from gossipfl.learning.models.layers import Dense, ReLU
 
+# The kernel skips all but one piece of a reading. With fewer inputs for each reading, a product of
+# matrices is quicker. With fewer rows, the kernel's tables take longer than they save.
+TABLE_INPUTS_MIN: Final = 8
+TABLE_ROWS_MIN: Final = 1000
 _UNLIMITED: Final = np.array([[-math.inf], [math.inf]])
-_NO_PIECES: Final = Pieces(())
 _NO_NAMES: Final[tuple[str, ...]] = ()
 _NO_STATES: Final = np.zeros((0, 0), np.uint8)
 _NO_EXCESSES: Final = np.zeros((0, 0))
@@ -47,7 +51,7 @@ class Units(NamedTuple):
 
 
 class RowAssessor:
-    """For a model that `suits`. It never changes, so all threads can use it."""
+    """For a model that `of` accepts. It never changes, so all threads can use it."""
 
     def __init__(self, model: TrainedModel) -> None:
         columns = columns_of(model)
@@ -55,12 +59,11 @@ class RowAssessor:
         self._names = columns.names
         self._tables = _tables_of(model, columns)
         self._has_classes = bool(model.manifest.schema.classes)
-        self._has_intervals = bool(len(self._tables.errors))
         self._outputs = model.manifest.model().outputs
         # Unlike lists, tuples of numbers do not make the garbage collector run more often.
         self._unpack = struct.Struct(f"{3 * self._outputs + 1}d").iter_unpack
-        self._room = WORK_ROOMS * int(self._tables.sizes.max())
-        self._answer_rows = engine.answers().answer_rows
+        self._room = max(model.manifest.schema.width, *self._tables.sizes.tolist())
+        self._answer_rows: Callable[..., int] = engine.answers().answer_rows
 
     @classmethod
     def of(cls, model: UsableModel) -> Self | None:
@@ -77,24 +80,19 @@ class RowAssessor:
     def with_units(self, units: Units) -> Self:
         """That of the same model with these further units. It shares all other tables."""
         other = copy.copy(self)
-        by_readings = np.ascontiguousarray(units.weights.T), *units[1:]
-        other._tables = Tables._make(self._tables[: -len(units)] + by_readings)
-        largest = max(len(units.biases), *self._tables.sizes.tolist())
-        other._room = WORK_ROOMS * largest
+        turned = tuple(np.ascontiguousarray(part.T) for part in units)
+        other._tables = Tables._make(self._tables[: -len(units)] + turned)
+        other._room = max(self._room, len(units.biases))
         return other
 
-    def outputs(self, rows: Float32Array) -> Float32Array | None:
+    def outputs(self, rows: Float32Array, *, is_chain: bool = False) -> Float32Array | None:
         """`UsableModel.outputs`, or None if the numbers are too large.
 
-        It is quickest if each row differs from the one before in few readings.
+        is_chain: each row differs from the one before in few readings, so it is computed from that.
         """
         out = np.empty((len(rows), self._outputs))
-        work = np.empty(self._room)
-        rows = np.ascontiguousarray(rows, np.float32)
-        level = _level(LEVELS[0])
-        has_failed = self._answer_rows(
-            self._tables, level, rows, _NO_STATES, work, _NO_EXCESSES, out
-        )
+        asked = np.ascontiguousarray(rows, np.float32), _NO_STATES, is_chain
+        has_failed = self._run(LEVELS[0], asked, _NO_EXCESSES, out)
         return None if has_failed else out.astype(np.float32)
 
     def assess(
@@ -105,10 +103,10 @@ class RowAssessor:
         rows, states: from a `Conversion`, at least one.  level: from 50 to 99.
         """
         count = self._outputs
-        tables = self._tables
-        excesses = np.empty((len(rows), len(tables.places)))
+        intervals = len(self._tables.errors)
+        excesses = np.empty((len(rows), len(self._tables.places)))
         out = np.empty((len(rows), 3 * count + 1))
-        self._answer_rows(tables, _level(level), rows, states, np.empty(self._room), excesses, out)
+        self._run(level, (rows, states, False), excesses, out)
         found: list[RowAssessment | None] = []
         for row, numbers in enumerate(self._unpack(out.data)):
             flags = int(numbers[-1])
@@ -117,23 +115,31 @@ class RowAssessor:
                 continue
             missing = outside = _NO_NAMES
             if flags & REPLACED:
-                missing, outside = self._name_replaced(states[row].tobytes())
+                cells = states[row].tobytes()
+                missing = _find_names(self._names, cells, GAP)
+                outside = _find_names(self._names, cells, UNKNOWN)
             if flags & BEYOND:
                 outside = self._check.named_in_row(excesses[row].tolist()) + outside
             if self._has_classes:
                 own = RowAssessment((), (), (), int(numbers[0]), numbers[1], outside, missing)
-            elif self._has_intervals:
-                low = numbers[count : 2 * count]
-                high = numbers[2 * count : 3 * count]
-                own = RowAssessment(numbers[:count], low, high, 0, None, outside, missing)
             else:
-                own = RowAssessment(numbers[:count], (), (), 0, None, outside, missing)
+                low = numbers[count : count + intervals]
+                high = numbers[2 * count : 2 * count + intervals]
+                own = RowAssessment(numbers[:count], low, high, 0, None, outside, missing)
             found.append(own)
         return found
 
-    def _name_replaced(self, states: bytes) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """The columns without a reading, and those with an unknown text."""
-        return _find_names(self._names, states, GAP), _find_names(self._names, states, UNKNOWN)
+    def _run(self, level: float, asked: object, excesses: Float64Array, out: Float64Array) -> int:
+        rooms = np.empty((WORK_ROOMS, self._room)), np.empty((3, self._room), np.float32)
+        return self._answer_rows(self._tables, _level(level), asked, rooms, excesses, out)
+
+
+def outputs_of_table(model: UsableModel, rows: Float32Array) -> Float32Array:
+    """`UsableModel.outputs`, within rounding."""
+    has_many_pieces = model.manifest.model().inputs >= TABLE_INPUTS_MIN * rows.shape[1]
+    assessor = RowAssessor.of(model) if has_many_pieces and len(rows) >= TABLE_ROWS_MIN else None
+    outputs = None if assessor is None else assessor.outputs(rows)
+    return model.outputs(rows) if outputs is None else outputs
 
 
 def _find_names(names: tuple[str, ...], states: bytes, state: int) -> tuple[str, ...]:
@@ -158,8 +164,13 @@ def _tables_of(model: TrainedModel, columns: Columns) -> Tables:
     spec = model.manifest.model()
     width = model.manifest.schema.width
     basis = _inner(model.manifest.input_basis())
-    pieces = basis if isinstance(basis, Pieces) else _NO_PIECES
+    pieces = basis if isinstance(basis, Pieces) else Pieces(())
     layers = spec.layer_tensors(np.asarray(model.parameters))[::2]
+    first = layers[0][0].T
+    starts, borders, heights = _curves(pieces, first)
+    weights = np.array(model.parameters[first.size :])
+    _, _, least, _, mean = pieces.table
+    weights[: first.shape[1]] += (least - mean) @ first[width:]
     slopes = np.zeros((2, width, spec.outputs)) if model.lines is None else model.lines.slopes
     places, limits = columns.check.table(width)
     imputer = model.experience.imputer if model.experience else None
@@ -170,10 +181,11 @@ def _tables_of(model: TrainedModel, columns: Columns) -> Tables:
         scales=_scales(model),
         mirror=math.inf if model.scale is None else REACH,
         slopes=np.array(slopes, np.float32, order="C"),
-        piece_starts=np.searchsorted(pieces.columns, np.arange(width + 1)).astype(np.int64),
-        pieces=np.array(pieces.table),
-        sizes=np.array([spec.inputs, *(len(biases) for _, biases in layers)], np.int64),
-        weights=np.concatenate([part.T.ravel() for layer in layers for part in layer]),
+        starts=starts,
+        borders=borders,
+        heights=heights,
+        sizes=np.array([len(biases) for _, biases in layers], np.int64),
+        weights=weights,
         targets=_targets(model),
         temperature=float(np.float32(model.temperature)),
         kind=_kind(model),
@@ -190,9 +202,32 @@ def _tables_of(model: TrainedModel, columns: Columns) -> Tables:
         precision=precision,
         unit_weights=np.zeros((width, 0), np.float32),
         unit_biases=np.zeros(0),
-        unit_heads=np.zeros((0, spec.outputs), np.float32),
+        unit_heads=np.zeros((spec.outputs, 0), np.float32),
         offsets=np.zeros(spec.outputs, np.float32),
     )
+
+
+def _curves(pieces: Pieces, weights: Float32Array) -> tuple[IndexArray, Float64Array, Float32Array]:
+    """The starts, borders and heights of `Tables`, with all pieces counted from their least.
+
+    weights: f32[w + p, units] of the first layer.
+    """
+    start, slope, least, most, _ = pieces.table.astype(np.float64)
+    width = len(weights) - len(start)
+    # An input also has the end of its last piece, or else 0, and a further border on each side.
+    owners = np.sort(np.concatenate([pieces.columns, np.arange(width).repeat(3)]))
+    starts = np.searchsorted(owners, np.arange(width + 1)).astype(np.int64)
+    places = np.arange(len(start)) + 3 * pieces.columns + 1
+    borders = np.zeros(len(owners))
+    borders[places + 1] = start + most / slope
+    borders[places] = start + least / slope
+    borders[starts[:-1]] = borders[starts[:-1] + 1] - 1
+    borders[starts[1:] - 1] = borders[starts[1:] - 2] + 1
+    rises = np.zeros((len(owners), weights.shape[1]))
+    rises[places + 1] = (most - least)[:, None] * weights[width:]
+    totals = rises.cumsum(0)
+    heights = totals - totals[starts[owners]] + borders[:, None] * weights[owners]
+    return starts, borders, np.ascontiguousarray(heights, np.float32)
 
 
 def _scales(model: TrainedModel) -> Float64Array:

@@ -4,7 +4,7 @@ import copy
 import math
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from http import HTTPStatus
 from typing import Any
 
@@ -84,9 +84,9 @@ class Answerer:
         """See `Reader.read`."""
         return self.reader.read(readings, self._row_scale, now_s)
 
-    def outputs(self, rows: Float32Array) -> Float32Array:
+    def outputs(self, rows: Float32Array, *, is_chain: bool = False) -> Float32Array:
         """`UsableModel.outputs`, within rounding. See `RowAssessor.outputs`."""
-        outputs = None if self.assessor is None else self.assessor.outputs(rows)
+        outputs = None if self.assessor is None else self.assessor.outputs(rows, is_chain=is_chain)
         return self.model.outputs(rows) if outputs is None else outputs
 
     def answer(
@@ -172,9 +172,10 @@ class Answerer:
         return found
 
     def _with_reasons(self, assessed: RowAssessment, inputs: Float32Array) -> RowAssessment:
+        outputs = partial(self.outputs, is_chain=True)
         try:
             with np.errstate(all="ignore"):
-                return evolve(assessed, reasons=explain(self.base, inputs[None], self.outputs))
+                return evolve(assessed, reasons=explain(self.base, inputs[None], outputs))
         except ConfigError as error:
             raise Refusal("explain", str(error), UNFIT) from None
 
@@ -238,7 +239,7 @@ class Answerer:
         schema = self.base.manifest.schema
         weights: dict[str, float] = {}
         with suppress(ConfigError):  # it has too many columns
-            weights = importance(self.base, self.outputs)
+            weights = importance(self.base, partial(self.outputs, is_chain=True))
         usual = np.median(Columns(self.base).background, axis=0)[-schema.width :]
         inputs = []
         for name, places in zip(schema.row_columns, schema.places, strict=True):

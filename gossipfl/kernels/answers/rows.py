@@ -5,7 +5,7 @@ import math
 import numpy as np
 from numba.extending import register_jitable
 
-from gossipfl.kernels.answers.outputs import find_outputs, find_room, fits_model, open_state, reset
+from gossipfl.kernels.answers.outputs import find_outputs, fits_model
 from gossipfl.kernels.calls import at, kernel
 from gossipfl.kernels.inputs.imputation import estimate, fits_imputer
 from gossipfl.kernels.reference.answers import (
@@ -33,16 +33,17 @@ from gossipfl.kernels.signatures import ANSWER_ROWS, UNEQUAL
 
 @kernel(ANSWER_ROWS)
 def answer_rows(
-    front, network, back, ranges, intervals, doubts, units, level, asked, work, excesses, out
+    front, network, back, ranges, intervals, doubts, units, level, asked, rooms, excesses, out
 ):
-    rows, states = asked
+    rows, states, is_chain = asked
+    work, layers = rooms
     model = front, network, back, units
     targets, _, kind = back
     count = targets.shape[1]
     width = rows.shape[1]
-    room = find_room(model)
+    room = layers.shape[1]
     is_assessed = len(states) > 0
-    fits = fits_model(model, width) and len(work) == WORK_ROOMS * room
+    fits = fits_model(model, width, room) and work.shape == (WORK_ROOMS, room) and len(layers) == 3
     fits &= out.shape == (len(rows), 3 * count + 1 if is_assessed else count)
     if is_assessed:
         fits &= len(states) == len(rows) and excesses.shape == (len(rows), len(ranges[0]))
@@ -50,34 +51,31 @@ def answer_rows(
         fits &= _fits_doubts(doubts, width, count, states.shape[1])
     if not fits:
         return UNEQUAL
-    state = open_state(work, room)
-    drawn = at(work, 8 * room)
-    inside = at(work, 9 * room)
-    gaps = at(work, 10 * room)
-    others = at(work, 11 * room)
-    variances = at(work, 12 * room)
+    kept = at(work, 0), at(work, room), at(work, 2 * room), at(work, 3 * room)
+    state = kept, (at(layers, 0), at(layers, room), at(layers, 2 * room))
+    drawn = at(work, 4 * room)
+    inside = at(work, 5 * room)
+    gaps = at(work, 6 * room)
+    others = at(work, 7 * room)
+    variances = at(work, 8 * room)
     failures = 0
     for row in range(len(rows)):
         results = at(out, row * out.shape[1])
         for place in range(width):
-            drawn[place] = rows[row, place]
-        if is_assessed or row == 0:
-            reset(model, state)
-        is_held = find_outputs(model, state, drawn, results)
+            inside[place] = rows[row, place]
+        is_held = find_outputs(model, state, inside, row == 0 or not is_chain, results)
         if not is_assessed:
             if not is_held:
                 return 1
             continue
-        for place in range(width):
-            inside[place] = drawn[place]
         excess, beyond = _move_inside(ranges, inside, at(excesses, row * excesses.shape[1]))
         has_gaps = _find_gaps(doubts, at(states, row * states.shape[1]), gaps)
         draws = len(doubts[2]) if has_gaps else int(excess > 0)
         for output in range(count):
             variances[output] = ((1.0 - rows[row, width - 1]) * doubts[1][output]) ** 2
         for draw in range(draws):
-            _draw(doubts, draw, inside, gaps, at(work, 13 * room), drawn)
-            is_held = is_held and find_outputs(model, state, drawn, others)
+            _draw(doubts, draw, inside, gaps, at(work, 9 * room), drawn)
+            is_held = is_held and find_outputs(model, state, drawn, False, others)
             _add_changes(count, kind, results, others, 1 / draws, variances)
         if kind in (CLASSES, DOUBTED_CLASSES):
             _find_class(count, variances, 1 + excess, kind == DOUBTED_CLASSES, results)

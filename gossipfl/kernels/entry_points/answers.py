@@ -9,8 +9,6 @@ from gossipfl.kernels.toolchain.native import Kernel
 ROWS_KERNEL = Kernel("answers.rows.answer_rows", ANSWER_ROWS)
 
 
-def answer_rows(
-    tables: Any, level: Any, rows: Any, states: Any, work: Any, excesses: Any, out: Any
-) -> int:
-    found = ROWS_KERNEL.call(*tables, *level, rows, states, work, excesses, out)
+def answer_rows(tables: Any, level: Any, asked: Any, rooms: Any, excesses: Any, out: Any) -> int:
+    found = ROWS_KERNEL.call(*tables, *level, *asked, *rooms, excesses, out)
     return checked(found, "answer_rows")

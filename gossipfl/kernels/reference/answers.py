@@ -14,8 +14,10 @@ VALUES, LABELS, CLASSES, DOUBTED_CLASSES = range(4)
 # Flags of a row: a reading is out of range, one is missing or an unknown text, or float32 may not
 # hold the numbers.
 BEYOND, REPLACED, TOO_LARGE = 1, 2, 4
-# The size of `work`, in multiples of the largest layer or of the further units.
-WORK_ROOMS = 18
+# A room holds a row, the largest layer, or the further units.
+WORK_ROOMS = 14
+# Pieces make a row many times as wide, so NumPy expands only this number of rows at a time.
+BLOCK_ROWS = 512
 INPUT_MAX = 1e6
 OUTPUT_MAX = 1e37
 # Rows of `scales` and of `targets`.
@@ -30,9 +32,11 @@ class Tables(NamedTuple):
     scales: f64[4, w]. A reading becomes (x - MEAN) * FACTOR, and then stays within LEAST and MOST.
     mirror: before those limits, an input x beyond it becomes mirror ** 2 / x.
     slopes: f32[2, w, k] of the outputs below and above those limits.
-    piece_starts, pieces: i64[w + 1], the first piece of each reading, and f32[5, p] of `Pieces`.
-    sizes: i64[layers + 1]. ReLUs lie between the layers.
-    weights: f32[inputs + 1, units] of each layer, flat. The last row has the biases.
+    starts, borders: i64[w + 1], the first border of each input, and f64[e], which rise within each.
+    heights: f32[e, units], what an input adds to the first layer at each border. Straight lines
+        join them, and the outer lines have no end. Without pieces, the borders are -1, 0 and 1.
+    sizes: i64[layers], their units. ReLUs lie between the layers.
+    weights: the biases of the first layer, then f32[units, inputs] and the biases of each other.
     targets: f64[4, k]. An output becomes (x * FACTOR + MEAN) / temperature, within the limits.
     places, limits: i64[c] and f64[5, c] of the readings whose range is checked.
     reach: the most deviations by which a reading counts as out of range.
@@ -41,15 +45,16 @@ class Tables(NamedTuple):
     owners, background: i64[v] and f32[b, w], see `Columns`. The other inputs are from history.
     history_effects: f64[k], see `Experience`. They count as far as the last input is below 1.
     vectors, precision: of the imputer, see `estimate`. They have the width 0 without one.
-    unit_weights, unit_biases, unit_heads: f32[w, u], f64[u] and f32[u, k] of further ReLUs of the
+    unit_weights, unit_biases, unit_heads: f32[w, u], f64[u] and f32[k, u] of further ReLUs of the
         scaled readings, which the last layer adds.  offsets: f32[k], which it adds too.
     """
 
     scales: Any
     mirror: float
     slopes: Any
-    piece_starts: Any
-    pieces: Any
+    starts: Any
+    borders: Any
+    heights: Any
     sizes: Any
     weights: Any
     targets: Any
@@ -72,20 +77,21 @@ class Tables(NamedTuple):
     offsets: Any
 
 
-def answer_rows(
-    tables: Tables, level: Any, rows: Any, states: Any, work: Any, excesses: Any, out: Any
-) -> int:
+def answer_rows(tables: Tables, level: Any, asked: Any, rooms: Any, excesses: Any, out: Any) -> int:
     """Answer the inputs f32[n, w]. Returns 0 unless the numbers of some rows are too large.
 
     level: the weights f64[levels] of the factors, and the half width of a normal distribution.
-    states: u8[n, columns] from `make_inputs`. If it has no rows, `out` gets the outputs f64[n, k].
-    work: see WORK_ROOMS.  excesses: f64[n, c], of each checked reading.
+    asked: the inputs, their states u8[n, columns] from `make_inputs`, and whether each row can be
+        computed from the one before. If the states have no rows, `out` gets the outputs f64[n, k].
+    rooms: f64[WORK_ROOMS, room] and f32[3, room].  excesses: f64[n, c], of each checked reading.
     out: f64[n, 3 * k + 1]: values, their lower and their upper ends, and the flags. Classes have
         the likeliest one and its probability in the first two places.
     """
+    rows, states, _ = asked
     with np.errstate(all="ignore"):
         if not len(states):
-            out[:] = _outputs(tables, rows)
+            for first in range(0, len(rows), BLOCK_ROWS):
+                out[first : first + BLOCK_ROWS] = _outputs(tables, rows[first : first + BLOCK_ROWS])
             return int(np.isnan(out).any())
         for row, own, excess, results in zip(rows, states, excesses, out, strict=True):
             results[-1] = _answer_row(tables, level, row, own, excess, results)
@@ -146,7 +152,7 @@ def _outputs(tables: Tables, rows: Any) -> Any:
     excess = scaled - inputs
     lines = np.minimum(excess, 0) @ tables.slopes[0] + np.maximum(excess, 0) @ tables.slopes[1]
     units = np.maximum(inputs @ tables.unit_weights + tables.unit_biases, 0)
-    learnt = _network(tables, inputs) + units @ tables.unit_heads + tables.offsets
+    learnt = _network(tables, inputs) + units @ tables.unit_heads.T + tables.offsets
     mean, factor, least, most = tables.targets
     outputs = (learnt * factor + mean + lines) / tables.temperature
     is_held = (np.abs(inputs) < INPUT_MAX).all(1) & (np.abs(outputs) < OUTPUT_MAX).all(1)
@@ -155,18 +161,20 @@ def _outputs(tables: Tables, rows: Any) -> Any:
 
 
 def _network(tables: Tables, inputs: Any) -> Any:
-    start, slope, least, most, mean = tables.pieces
-    starts = tables.piece_starts
-    readings = inputs.repeat(starts[1:] - starts[:-1], axis=1)
-    shares = np.minimum(np.maximum((readings - start) * slope, least), most)
-    values = np.concatenate([inputs, shares - mean], axis=1)
-    first = 0
+    starts = tables.starts
+    borders = tables.borders
+    is_reached = inputs.repeat(np.diff(starts), axis=1) >= borders
+    reached = np.add.reduceat(is_reached, starts[:-1], axis=1, dtype=np.int64)
+    lower = np.minimum(starts[:-1] + np.maximum(reached - 1, 0), starts[1:] - 2)
+    shares = (inputs - borders[lower]) / (borders[lower + 1] - borders[lower])
+    mixture = np.zeros(is_reached.shape)
+    np.put_along_axis(mixture, lower, 1 - shares, axis=1)
+    np.put_along_axis(mixture, lower + 1, shares, axis=1)
+    biases, rest = np.split(tables.weights, tables.sizes[:1])
+    values = mixture @ tables.heights + biases
     for size, units in itertools.pairwise(tables.sizes.tolist()):
-        if first:
-            values = np.maximum(values, 0)
-        layer = tables.weights[first : first + (size + 1) * units].reshape(size + 1, units)
-        values = values @ layer[:-1] + layer[-1]
-        first += layer.size
+        weights, biases, rest = np.split(rest, [size * units, (size + 1) * units])
+        values = np.maximum(values, 0) @ weights.reshape(units, size).T + biases
     return values
 
 

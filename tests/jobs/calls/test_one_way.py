@@ -16,7 +16,8 @@ from attrs import evolve
 
 import gossipfl
 from gossipfl.answers.assessing.assessment import assess
-from gossipfl.answers.assessing.in_kernel import RowAssessor, Units
+from gossipfl.answers.assessing.in_kernel import TABLE_ROWS_MIN, RowAssessor, Units
+from gossipfl.answers.trained import UsableModel
 from gossipfl.data.builder import ExampleBuilder
 from gossipfl.data.cleaning.codes import CODES
 from gossipfl.data.format import PLAIN, FileFormat
@@ -311,6 +312,43 @@ def test_one_row_a_list_and_a_file_get_the_same_answers(model, tmp_path):
         assert numbers == pytest.approx(others, rel=1e-4, abs=1e-4)
     assert any("mode" in reply["outside"] for reply in replies)
     assert any(len(reply["missing"]) > 1 for reply in replies)
+
+
+def draw_inputs(rng, model, count):
+    """Rows in and far beyond all pieces, of which neighbours share some readings."""
+    rows = open_answerer(model).read([draw_readings(rng) for _ in range(count)], NOW_S).inputs
+    rows[::3, :2] *= rng.choice([-1, 1], (len(rows[::3]), 2)) * 10 ** rng.uniform(0, 2, 2)
+    rows[1::2, 1:] = rows[::2, 1:]
+    return rows
+
+
+@pytest.mark.usefixtures("twin")
+@pytest.mark.parametrize("is_chain", [False, True])
+def test_the_kernel_gives_the_outputs_of_numpy_for_many_rows(model, is_chain):
+    rows = draw_inputs(np.random.default_rng(6), model, 2 * reference.BLOCK_ROWS + 10)
+    outputs = RowAssessor.of(model).outputs(rows, is_chain=is_chain)
+    wanted = model.outputs(rows)
+    assert outputs == pytest.approx(wanted, abs=1e-5 * np.abs(wanted).max().item())
+
+
+def test_not_even_the_rounding_of_a_prediction_depends_on_other_rows(usual):
+    rng = np.random.default_rng(7)
+    rows = [draw_readings(rng) | {"wind": 2.0, "mode": "eco", "door": True} for _ in range(50)]
+    assert usual.predict(rows).tolist() == [usual.predict(row)[0] for row in rows]
+
+
+def test_a_large_array_takes_the_kernel_unless_its_numbers_are_too_large(monkeypatch, tmp_path):
+    rows = np.random.default_rng(8).normal(size=(TABLE_ROWS_MIN, 3))
+    np.savetxt(tmp_path / "log.csv", rows, delimiter=",", header="air,wind,flow", comments="")
+    model = gossipfl.train(tmp_path / "log.csv", target="flow", epochs=3, models=1)
+    readings = 3 * rows[:, :2]
+    readings[5, 0] = np.nan
+    wanted = np.concatenate([model.predict(half) for half in np.split(readings, 2)])
+    with monkeypatch.context() as patch:
+        patch.delattr(UsableModel, "outputs")
+        assert model.predict(readings) == pytest.approx(wanted, abs=1e-4)
+    monkeypatch.setattr(RowAssessor, "outputs", lambda *_: None)
+    assert model.predict(readings) == pytest.approx(wanted, abs=1e-4)
 
 
 def test_a_refused_row_leaves_the_others_of_its_list_as_they_are(usual):
