@@ -15,6 +15,9 @@ ROWS_MAX: Final = 2**22
 HELD_BACK: Final = np.uint64(1)
 COUNTED: Final = np.uint64(2)
 _KEY: Final = ~np.uint64(3)
+_NONE: Final = np.empty(0, np.uint64)
+# This many of the newest rows are sorted apart. Otherwise each single row would copy all others.
+NEWEST_MAX: Final = 1024
 
 
 @frozen(eq=False)
@@ -38,23 +41,22 @@ class KnownRows:
         """stored: the `news` of earlier runs, oldest first."""
         self.news: list[Keys] = []  # not yet stored on disk
         self._half = max(1, limit // 2)
-        stored = np.empty(0, np.uint64) if stored is None else stored & ~COUNTED
-        # Two halves, so that the older one can be dropped at once.
-        self._older = np.sort(stored[: -self._half])
-        self._newer = np.sort(stored[-self._half :])
+        stored = _NONE if stored is None else stored & ~COUNTED
+        # Two halves, so that the older one can be dropped at once. The last two parts are one half.
+        self._parts = np.sort(stored[: -self._half]), np.sort(stored[-self._half :]), _NONE
 
     def __len__(self) -> int:
-        return len(self._older) + len(self._newer)
+        return sum(map(len, self._parts))
 
     def count_read(self) -> int:
         """The number of rows that were read in this run."""
-        return sum(int(np.count_nonzero(part & COUNTED)) for part in (self._older, self._newer))
+        return sum(int(np.count_nonzero(part & COUNTED)) for part in self._parts)
 
     def find(self, keys: Keys) -> RowStates:
         """What is known about the rows with these keys."""
         found = np.zeros(len(keys), np.uint64)
         known = np.zeros(len(keys), np.bool_)
-        for part in filter(len, (self._older, self._newer)):
+        for part in filter(len, self._parts):
             places, here = _places(part, keys)
             found[here] = part[places[here]]
             known[here] = True
@@ -63,19 +65,17 @@ class KnownRows:
     def note(self, keys: Keys, held_back: Mask) -> None:
         """Remember rows as read in this run. Known rows keep their state."""
         fresh = np.ones(len(keys), np.bool_)
-        for part in filter(len, (self._older, self._newer)):
+        for part in filter(len, self._parts):
             places, here = _places(part, keys)
             part[places[here]] |= COUNTED
             fresh &= ~here
-        if not fresh.any():
-            return
-        entries = (keys[fresh] & _KEY) | (held_back[fresh] * HELD_BACK)
-        self._add(entries)
+        if fresh.any():
+            self._add((keys[fresh] & _KEY) | (held_back[fresh] * HELD_BACK))
 
     def note_row(self, key: np.uint64, *, is_held_back: bool) -> tuple[bool, bool]:
         """`note` for one row, but quicker. Returns whether it is held back, and was known."""
         key &= _KEY
-        for part in self._newer, self._older:
+        for part in filter(len, reversed(self._parts)):
             place = part.searchsorted(key)
             if place < len(part) and part[place] & _KEY == key:
                 part[place] |= COUNTED
@@ -85,18 +85,20 @@ class KnownRows:
 
     def _add(self, entries: Keys) -> None:
         self.news.append(entries)
-        if len(self._newer) >= self._half:
-            self._older = self._newer
-            self._newer = np.empty(0, np.uint64)
-        newer = self._newer
-        counted = entries | COUNTED
-        if len(counted) == 1:
-            place = newer.searchsorted(counted[0])
-            self._newer = np.concatenate([newer[:place], counted, newer[place:]])
+        older, newer, newest = self._parts
+        if len(newer) + len(newest) >= self._half:
+            older = _merged(newer, newest)
+            newer = newest = _NONE
+        if len(newest) + len(entries) > NEWEST_MAX:
+            self._parts = older, _merged(newer, newest, entries | COUNTED), _NONE
         else:
-            self._newer = np.concatenate([newer, counted])
-            # A few new entries follow many sorted ones. A stable sort merges them quickly.
-            self._newer.sort(kind="stable")
+            self._parts = older, newer, _merged(newest, entries | COUNTED)
+
+
+def _merged(*parts: Keys) -> Keys:
+    entries = np.concatenate(parts)
+    entries.sort(kind="stable")  # quick if a few new entries follow many sorted ones
+    return entries
 
 
 def _places(part: Keys, keys: Keys) -> tuple[NDArray[np.intp], Mask]:

@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from gossipfl.data.sampling.known_rows import KnownRows
+from gossipfl.data.sampling.known_rows import NEWEST_MAX, KnownRows
 from gossipfl.data.sampling.readings import Readings
 from gossipfl.data.schema import Schema
 from gossipfl.data.store.examples import GrowingFile
@@ -170,6 +170,19 @@ def test_a_single_row_is_noted_as_it_would_be_among_others():
         assert single.note_row(keys[0], is_held_back=bool(drawn[0])) == wanted
         assert single.count_read() == general.count_read()
     np.testing.assert_array_equal(single.news, general.news)
+
+
+def test_single_rows_are_remembered_across_the_merges_of_their_parts():
+    count = 5 * NEWEST_MAX
+    keys = 4 * np.random.default_rng(0).permutation(count).astype(np.uint64)
+    known = KnownRows(limit=3 * NEWEST_MAX)
+    for key in keys:
+        is_held = bool(key % 8)
+        assert known.note_row(key, is_held_back=is_held) == (is_held, False)
+    states = known.find(keys)
+    assert len(known) == 2 * NEWEST_MAX
+    np.testing.assert_array_equal(states.known, np.arange(count) >= count - len(known))
+    np.testing.assert_array_equal(states.held_back, states.known & (keys % 8 > 0))
 
 
 def test_only_the_newest_rows_are_remembered():
