@@ -241,16 +241,16 @@ def held_stretches(
     """
     if not share:
         return np.zeros(len(places), np.bool_)
-    moved = np.ones(len(places))
+    moved: Places | int = 1
     if windowing.rows > 1:
-        moved *= windowing.reach * windowing.stride
+        moved = windowing.reach * windowing.stride
         # The first parts are shorter, so that a young log gets test rows too. Anomaly detection
         # would take its thresholds from these few rows.
         is_young = (places < STRETCH * moved / share) & is_supervised
-        moved[~is_young] *= STRETCH
+        moved = np.where(is_young, moved, moved * STRETCH)
     length = moved + rows - 1
     every = np.maximum(moved / share, length)
     part = np.floor_divide(places, every)
-    drawn = mixed(part.astype(np.int64).astype(np.uint64) ^ np.uint64(seed))
-    start = part * every + (drawn >> np.uint64(11)) * 2.0**-53 * (every - length)
+    drawn = mixed(part.astype(np.int64).view(np.uint64) ^ np.uint64(seed))
+    start = part * every + (drawn >> 11) * (2.0**-53 * (every - length))
     return np.asarray((places >= start) & (places < start + length))

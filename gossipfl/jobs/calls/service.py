@@ -290,7 +290,7 @@ class Calls:
         return replies
 
     async def _learn(self, requests: list[Any]) -> list[Document]:
-        replies = await self._in_turn(lambda endpoint, own: endpoint.learn(own), requests)
+        replies = await self._in_turn(Endpoint.learn, requests)
         self._publish_lessons()
         return replies
 

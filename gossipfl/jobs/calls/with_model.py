@@ -215,14 +215,15 @@ class WithModel:
 
     def read_inputs(self, question: Question, now_s: float) -> list[Row]:
         reader = self._reader
-        if self._source.is_live and reader.schema.has_sparse_rows and len(question.rows) == 1:
-            unnamed, _ = reader.find_misnamed(question.rows[0])
-            if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
-                found = find_time(question, now_s, self.given.zone)
-                return [all_readings(question, found, self.targets, self.given)]
         try:
             return reader.check(question, now_s)
-        except Refusal as refusal:  # the owner can give a switch a third state, such as "tilted"
+        except Refusal as refusal:
+            if self._source.is_live and reader.schema.has_sparse_rows and len(question.rows) == 1:
+                unnamed, _ = reader.find_misnamed(question.rows[0])
+                if len(unnamed) == len(reader.inputs):  # a scan in a new room waits for its columns
+                    found = find_time(question, now_s, self.given.zone)
+                    return [all_readings(question, found, self.targets, self.given)]
+            # The owner can give a switch a third state, such as "tilted".
             rule = reader.inputs.get(refusal.field.removeprefix("readings."))
             is_typed = str(question.id).startswith(OF_PAGE) and self.takes_new_readings
             if not (is_typed and rule and rule.kind == "flag"):

@@ -139,8 +139,7 @@ class LocalReader:
         is_edited = rows.readings.removed != self._removed[name]
         joined = await self._context.run_blocking(partial(rows.follow_results, is_edited=is_edited))
         if joined is not None and (joined.parts or joined.additions):
-            relabel = partial(rows.relabel, joined)
-            await self.inputs.change_soon(relabel, name, is_brief=joined.is_one_lesson)
+            await self.inputs.relabel(joined, name)
         if joined is not None and joined.waiting:
             assert rows.folder is not None
             awaited = self._context.awaited_classes

@@ -199,8 +199,7 @@ class LateResults:
     async def _apply(self, joined: "Joined") -> None:
         readings = self._rows.readings
         removed = readings.removed
-        relabel = partial(self._rows.relabel, joined)
-        new = await self._inputs.change_soon(relabel, self._machine, is_brief=joined.is_one_lesson)
+        new = await self._inputs.relabel(joined, self._machine)
         if readings.removed != removed:
             self._job_progress.announce("rows were corrected")
         if new is not None:

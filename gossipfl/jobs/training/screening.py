@@ -254,9 +254,9 @@ class Screening:
     @property
     def state(self) -> dict[str, tuple[bool, set[Cause]]]:
         """`is_sound`, and the causes for which other rows than new ones are left out."""
-        causes = {Cause.SENSELESS, Cause.FORMER_UNIT, Cause.FROZEN, Cause.INTERLUDE}
+        causes = Cause.SENSELESS, Cause.FORMER_UNIT, Cause.FROZEN, Cause.INTERLUDE
         return {
-            name: (self.is_sound(name), causes & {finding.cause for finding in machine.findings})
+            name: (self.is_sound(name), {x.cause for x in machine.findings if x.cause in causes})
             for name, machine in self._machines.items()
         }
 

@@ -30,12 +30,14 @@ from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.copied_rows import CopiedRows
 from gossipfl.jobs.training.screening import Screening
 from gossipfl.learning.quality import ROWS_MIN
+from gossipfl.runtime.environment import run_inline
 from gossipfl.runtime.locks import QuickLock
 from gossipfl.runtime.state.saved import Kept
 from gossipfl.sources.training_rows import TrainingRows
 
 if TYPE_CHECKING:
     from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
+    from gossipfl.sources.lessons.results.joining import Joined
 
 # The validation rows are renewed once as many have arrived as this share of them. Losses on
 # different rows do not compare, so the search for the best model starts again each time.
@@ -290,12 +292,10 @@ class TrainingData(Inputs):
     async def add(self, arrived: Arrival, name: str, machine: str = ONLY) -> Dataset | None:
         """Add the rows of a file and return the new ones; `refresh` passes them on."""
         rows = self.machines[machine]
-        return await self.change(lambda: rows.add(arrived, name, self._clock()), machine)
-
-    async def change(self, change: Callable[[], Dataset | None], machine: str) -> Dataset | None:
-        """The same for any blocking function that changes a machine's rows."""
         async with self._changing:
-            new = await self._change(change, machine)
+            removed = rows.readings.removed
+            new: Dataset | None = await self._run_blocking(rows.add, arrived, name, self._clock())
+            await self._note_change(machine, new, has_removed=rows.readings.removed != removed)
             await self._follow_if_due()
         return new
 
@@ -311,23 +311,19 @@ class TrainingData(Inputs):
                         self._progress.news.set()
                     self._announce()
 
-    async def change_soon(
-        self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
-    ) -> Dataset | None:
-        """Like `change`, but all work on the other rows waits until they are used again.
-
-        is_brief: a thread would take longer.
-        """
+    async def relabel(self, joined: "Joined", machine: str) -> Dataset | None:
+        """Like `add` for results, but all work on the other rows waits until they are used."""
+        rows = self.machines[machine]
+        # A thread would take longer than to add one example.
+        is_brief = not joined.parts and sum(map(len, joined.additions)) == 1
         async with self._changing:
-            return await self._change(change, machine, is_brief=is_brief)
+            removed = rows.readings.removed
+            run = run_inline if is_brief else self._run_blocking
+            new: Dataset | None = await run(rows.relabel, joined)
+            await self._note_change(machine, new, has_removed=rows.readings.removed != removed)
+        return new
 
-    async def _change(
-        self, change: Callable[[], Dataset | None], machine: str, *, is_brief: bool = False
-    ) -> Dataset | None:
-        readings = self._readings[machine]
-        removed = readings.removed
-        new: Dataset | None = change() if is_brief else await self._run_blocking(change)
-        has_removed = readings.removed != removed
+    async def _note_change(self, machine: str, new: Dataset | None, *, has_removed: bool) -> None:
         earlier = self._unscreened.get(machine, 0)
         is_appended = earlier is not None and not has_removed
         self._unscreened[machine] = (earlier or 0) + len(new or ()) if is_appended else None
@@ -345,7 +341,6 @@ class TrainingData(Inputs):
             self._announce()
             if self.after_change is not None:
                 await self.after_change(machine, new, has_removed)
-        return new
 
     def _announce(self) -> None:
         """Wake the services that follow the rows."""

@@ -40,7 +40,10 @@ NOISE_MIN: Final = 0.01
 
 
 class Changes:
-    """The searches for one value, or for the logits of all classes."""
+    """The searches for one value, or for the logits of all classes.
+
+    effects: f64[SEARCHES + 1, knots of all columns, outputs], the heights of each, newest first.
+    """
 
     def __init__(
         self, grid: Grid, shifts: Float64Array, growths: Float32Array, noise: _Noise
@@ -55,11 +58,11 @@ class Changes:
         self._noise = noise
         self._last_target = np.zeros((1, outputs))
         self._hypotheses = counts, prior, shifts, growths, noise.of_slips
-        self._shape = len(counts) * KNOTS, outputs
+        self.effects = np.zeros((SEARCHES + 1, len(counts) * KNOTS, outputs))
         self._searches = (
             np.zeros((SEARCHES, prior.size, width), np.float32),
             np.zeros((2, SEARCHES)),
-            np.zeros((SEARCHES + 1, *self._shape)),
+            self.effects,
         )
 
     @classmethod
@@ -83,16 +86,11 @@ class Changes:
         growths = _growths(shares, softmax(logits))
         return cls(grid, LOGIT_SHIFTS, growths, _Noise(np.zeros(0), np.zeros(1), 1.0))
 
-    @property
-    def effects(self) -> Float64Array:
-        """f64[SEARCHES + 1, knots of all columns, outputs]: the heights of each, newest first."""
-        return self._searches[2]
-
     def learn(
         self, places: Float64Array, answers: Float64Array, targets: Float64Array
     ) -> Float64Array:
         """The heights f64[n, knots of all columns, outputs] of the correction after each row."""
-        heights = np.empty((len(places), *self._shape))
+        heights = np.empty((len(places), *self.effects.shape[1:]))
         noises = self._noise.sizes[np.searchsorted(self._noise.borders, answers[:, 0])]
         targets = np.ascontiguousarray(targets)
         runs = np.zeros(targets.shape)

@@ -316,16 +316,15 @@ class _Feed:
         self.layer.follow(ModelOutputs(model))
 
     def learn(self, machine: str, rows: Dataset) -> None:
-        layer = self.layer
-        assert layer is not None
+        assert self.layer is not None
         new, has_lost = self.rows.add(machine, rows)
         if has_lost:  # single lessons show only after a while that they are taught again
             # They have pushed older lessons out of the layer, which count again now.
             lessons = self.rows.read()
             if lessons is not None:
-                layer.restart(lessons, _first_answers(layer.outlook), self.rows.read_stored())
+                self.layer.restart(lessons, _first_answers(self.outlook), self.rows.read_stored())
         elif new is not None:
-            layer.learn(new)
+            self.layer.learn(new)
 
 
 def _first_answers(outlook: Outlook | None) -> dict[int, Float64Array]:

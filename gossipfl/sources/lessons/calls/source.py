@@ -103,17 +103,14 @@ class CallSource(Source):
     def _copy(self, parts: Iterable[Sequence[Result]]) -> list[bytes]:
         """The lines of the lessons that the file lacks, by their times."""
         lines = {}
-        typed = set[float]()
         for lessons in parts:
             new = [each for each in lessons if each.readings and each.since_s not in self._copied]
             for lesson, row in zip(new, self._rows.convert(new), strict=True):
-                time = write_time(lesson.since_s)
-                lines[lesson.since_s] = as_csv([[time, *map(row.get, self._headings)]])
-            typed.update(each.since_s for each in new if each.id.startswith(OF_PAGE))
+                time_s = lesson.since_s
+                lines[time_s] = as_csv([[write_time(time_s), *map(row.get, self._headings)]])
+                oldest_s, newest_s = self._span or (time_s, time_s)
+                self._span = min(oldest_s, time_s), max(newest_s, time_s)
+                if time_s >= newest_s:
+                    self.taught.ends_with_typed = lesson.id.startswith(OF_PAGE)
         self._copied.update(lines)
-        if lines:
-            times = *(self._span or ()), *lines
-            self._span = min(times), max(times)
-            if max(times) in lines:
-                self.taught.ends_with_typed = max(times) in typed
         return [lines[time_s] for time_s in sorted(lines)]

@@ -54,7 +54,6 @@ class Codec:
     def __init__(self) -> None:
         self._names = _Names()
         self._numbers: dict[str, int] = {}
-        self._name_numbers: set[int] = set()
         self._last = 0
         self._form: tuple[tuple[int | str, ...], list[str]] = (), []  # of the latest row
         # `pack` makes a new packer for each call, and each start checks all rows.
@@ -71,7 +70,6 @@ class Codec:
     def _note(self, number: int, name: str) -> None:
         self._names[number] = name
         self._numbers[name] = number
-        self._name_numbers.add(number)
 
     def _number(self, name: str, db: sqlite3.Connection) -> int | str:
         if self._last >= NAMES_MAX:
@@ -114,8 +112,8 @@ class Codec:
         return given_s, self._pack(values[0]) if values else None, count
 
     def _has_names(self, keys: tuple[int | str, ...]) -> bool:
-        known = self._name_numbers
-        return known.issuperset(keys) or all(key in known or isinstance(key, str) for key in keys)
+        known = self._names.keys()
+        return known >= {*keys} or all(key in known or isinstance(key, str) for key in keys)
 
     def _names_of(self, keys: tuple[int | str, ...]) -> list[str]:
         """Successive rows mostly have the same ones. Raises KeyError."""

@@ -73,11 +73,6 @@ class Joined:
     left_out: dict[float, str] = Factory(dict)
     overruled: set[Key] = Factory(set)
 
-    @property
-    def is_one_lesson(self) -> bool:
-        """Whether it only adds one example."""
-        return not self.parts and sum(map(len, self.additions)) == 1
-
     def extend(self, other: Joined) -> None:
         self.parts += other.parts
         self.additions += other.additions

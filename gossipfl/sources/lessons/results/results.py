@@ -86,10 +86,8 @@ class Results:
         may_wait: store the other results for times too, and report them, because their sender gets
             no reply.
         """
-        joined = Joined()
         newest = {result.key: result for result in self._as_latest(results)}
-        if lessons := [result for result in newest.values() if result.id]:
-            joined.extend(self._lessons.offer(lessons))
+        joined = self._lessons.offer([result for result in newest.values() if result.id])
         if timed := [result for result in newest.values() if not result.id]:
             joined.extend(self._offer_timed(timed, may_wait=may_wait))
         self._source.warnings += [overflow.note for overflow in joined.overflows]

@@ -206,11 +206,8 @@ class ResultStore:
 
     def has_only_label(self, label: Cell, after: int) -> bool:
         """Whether each change after this result of `count_changes` is a result with this label."""
-        if not self._connection.exists:
-            return True
         query = "SELECT 1 FROM results WHERE number > ? AND label IS NOT ? LIMIT 1"
-        with self._connection.reading() as db:
-            return db.execute(query, (after, pack(label))).fetchone() is None
+        return not self._query(query, after, pack(label))
 
     def read_requests(self) -> list[Result]:
         """Those that wait for their result, the newest last."""
@@ -226,11 +223,11 @@ class ResultStore:
             db.executemany(f"DELETE FROM requests WHERE {tables.HAS_KEY}", keys)
             tables.put_requests(db, self._connection.codec, new)
 
-    def _query(self, query: str) -> list[Any]:
+    def _query(self, query: str, *arguments: object) -> list[Any]:
         if not self._connection.exists:
             return []
         with self._connection.reading() as db:
-            return db.execute(query).fetchall()
+            return db.execute(query, arguments).fetchall()
 
     def _select(self, condition: str, arguments: Sequence[tuple[Any, ...]]) -> list[Result]:
         """The results that meet a condition with any of these arguments."""

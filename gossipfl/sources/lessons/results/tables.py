@@ -52,12 +52,10 @@ def read_tally(db: sqlite3.Connection) -> Tally:
 def put_result(db: sqlite3.Connection, codec: Codec, result: Result, tally: Tally) -> Tally:
     """It replaces the one with its key. A result without values withdraws that."""
     key = encode_key(result.key)
-    query = f"SELECT arrival, readings, body IS NULL FROM results WHERE {HAS_KEY}"
-    found = db.execute(query, key).fetchone()
-    arrival = number = tally.changes + 1
-    if found is not None:
-        arrival, readings, is_withdrawn = found
-        tally = _with_row(tally, -1, readings, is_withdrawn=is_withdrawn)
+    number = tally.changes + 1
+    query = f"SELECT arrival, readings, body IS NOT NULL, body IS NULL FROM results WHERE {HAS_KEY}"
+    former = db.execute(query, key).fetchone()
+    arrival, former_readings, was_kept, was_withdrawn = former or (number, 0, False, False)
     readings = sum(map(len, result.readings))
     label = pack(result.values[0]) if result.values else None
     content = codec.encode(result, db) if result.values else (*key, None, None)
@@ -65,14 +63,13 @@ def put_result(db: sqlite3.Connection, codec: Codec, result: Result, tally: Tall
         "REPLACE INTO results VALUES(?, ?, 0, ?, ?, ?, NULL, ?, ?, ?, ?, ?)",
         (number, arrival, result.given_s, label, readings, *content),
     )
-    tally = _with_row(tally, 1, readings, is_withdrawn=not result.values)
-    return tally._replace(changes=number, given_s=max(tally.given_s, result.given_s))
-
-
-def _with_row(tally: Tally, sign: int, readings: int, *, is_withdrawn: bool) -> Tally:
-    if is_withdrawn:
-        return tally._replace(withdrawn=tally.withdrawn + sign)
-    return tally._replace(kept=tally.kept + sign, readings=tally.readings + sign * readings)
+    return Tally(
+        kept=tally.kept - was_kept + bool(result.values),
+        readings=tally.readings - former_readings + readings,
+        withdrawn=tally.withdrawn - was_withdrawn + (not result.values),
+        changes=number,
+        given_s=max(tally.given_s, result.given_s),
+    )
 
 
 def has_key(db: sqlite3.Connection, key: Key) -> bool:
