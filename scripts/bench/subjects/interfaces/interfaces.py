@@ -1,11 +1,12 @@
 """Times gossipfl through the interfaces that users call, each beside a peer in the same run.
 
 answers  `ask` and `predict` of a node in Python, beside river and LightGBM
-lessons  `learn` of a node in Python, beside river
+lessons  `learn` of a node in Python, beside river, and beside river with SQLite
 models   `Model.predict` of frames, arrays and dicts, beside scikit-learn
 files    commands and a node's first start on large files, beside pandas and LightGBM
+life     time and memory of a node during 100,000 single lessons and more; only with --only life
 
-Each figure is processor time, divided by that of the peer. All threads count.
+Each ratio is processor time, divided by that of the peer. All threads count.
 The benchmark runs in an environment of its own, which has gossipfl and the peers.
 """
 
@@ -27,6 +28,8 @@ PEERS: Final = (
     "scikit-learn==1.9.1",
 )
 PARTS: Final = "answers", "lessons", "models", "files"
+# It takes a quarter of an hour, and the peak memory of other parts would hide its own.
+LONG_PART: Final = "life"
 
 
 def _restart_with_peers() -> None:
@@ -39,8 +42,8 @@ def _restart_with_peers() -> None:
 
 
 def main() -> None:
-    parser = make_parser(__doc__, "files of 30,000 rows, not 300,000")
-    parser.add_argument("--only", choices=PARTS, help="run only this part")
+    parser = make_parser(__doc__, "a tenth of the rows of files, and of the lessons of a life")
+    parser.add_argument("--only", choices=[*PARTS, LONG_PART], help="run only this part")
     parser.add_argument("--seed", type=int, default=2, help="random seed of the rows (default: 2)")
     asked = parser.parse_args()
     _restart_with_peers()
