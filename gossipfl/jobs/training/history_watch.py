@@ -40,7 +40,9 @@ async def watch_history(context: JobContext, model: NodeModel) -> None:
                 while model.rounds == rounds:  # noqa: ASYNC110  rounds set no event
                     await trio.sleep(LOOK_S)
             fullest = sorted(counts, key=counts.__getitem__)[-MACHINES_MAX:]
-            await _test(context, manifest, inputs, fullest)
+            # After its last round, a node ends before a test would.
+            if not 0 < context.config.rounds <= model.rounds:
+                await _test(context, manifest, inputs, fullest)
             due = count + min(count, GROWTH_ROWS)
             progress.tests_history = False
             if context.definitions is not None:
