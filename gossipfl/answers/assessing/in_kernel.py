@@ -6,7 +6,7 @@ For one row, the calls of NumPy in `assess` take a hundred times as long as thei
 import copy
 import math
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import lru_cache
 from typing import Final, NamedTuple, Self
 
@@ -24,7 +24,7 @@ from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.statistics import REACH
 from gossipfl.kernels import engine
 from gossipfl.kernels.reference import answers
-from gossipfl.kernels.reference.answers import BEYOND, REPLACED, TOO_LARGE, WORK_ROOMS, Tables
+from gossipfl.kernels.reference.answers import BEYOND, REPLACED, WORK_ROOMS, Tables
 from gossipfl.kernels.reference.cells import GAP, UNKNOWN
 from gossipfl.learning.models.layers import Dense, ReLU
 
@@ -60,7 +60,6 @@ class RowAssessor:
         self._tables = _tables_of(model, columns)
         self._has_classes = bool(model.manifest.schema.classes)
         self._outputs = model.manifest.model().outputs
-        # Unlike lists, tuples of numbers do not make the garbage collector run more often.
         self._unpack = struct.Struct(f"{3 * self._outputs + 1}d").iter_unpack
         self._room = max(model.manifest.schema.width, *self._tables.sizes.tolist())
         self._answer_rows: Callable[..., int] = engine.answers().answer_rows
@@ -97,22 +96,24 @@ class RowAssessor:
 
     def assess(
         self, rows: Float32Array, states: States, level: float
-    ) -> list[RowAssessment | None]:
-        """None for each row whose numbers are too large.
+    ) -> Iterator[RowAssessment] | None:
+        """None if the numbers of any row are too large.
 
         rows, states: from a `Conversion`, at least one.  level: from 50 to 99.
         """
+        excesses = np.empty((len(rows), len(self._tables.places)))
+        out = np.empty((len(rows), 3 * self._outputs + 1))
+        has_failed = self._run(level, (rows, states, False), excesses, out)
+        return None if has_failed else self._read(out, states, excesses)
+
+    def _read(
+        self, out: Float64Array, states: States, excesses: Float64Array
+    ) -> Iterator[RowAssessment]:
+        """One at a time, because a list of them would keep the garbage collector busy."""
         count = self._outputs
         intervals = len(self._tables.errors)
-        excesses = np.empty((len(rows), len(self._tables.places)))
-        out = np.empty((len(rows), 3 * count + 1))
-        self._run(level, (rows, states, False), excesses, out)
-        found: list[RowAssessment | None] = []
         for row, numbers in enumerate(self._unpack(out.data)):
             flags = int(numbers[-1])
-            if flags == TOO_LARGE:
-                found.append(None)
-                continue
             missing = outside = _NO_NAMES
             if flags & REPLACED:
                 cells = states[row].tobytes()
@@ -121,13 +122,11 @@ class RowAssessor:
             if flags & BEYOND:
                 outside = self._check.named_in_row(excesses[row].tolist()) + outside
             if self._has_classes:
-                own = RowAssessment((), (), (), int(numbers[0]), numbers[1], outside, missing)
+                yield RowAssessment((), (), (), int(numbers[0]), numbers[1], outside, missing)
             else:
                 low = numbers[count : count + intervals]
                 high = numbers[2 * count : 2 * count + intervals]
-                own = RowAssessment(numbers[:count], low, high, 0, None, outside, missing)
-            found.append(own)
-        return found
+                yield RowAssessment(numbers[:count], low, high, 0, None, outside, missing)
 
     def _run(self, level: float, asked: object, excesses: Float64Array, out: Float64Array) -> int:
         rooms = np.empty((WORK_ROOMS, self._room)), np.empty((3, self._room), np.float32)

@@ -2,7 +2,7 @@
 
 import copy
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from http import HTTPStatus
@@ -155,21 +155,15 @@ class Answerer:
                 replies.append(refusal.reply())
         return replies
 
-    def _assess(self, examples: Examples, level: float) -> list[RowAssessment]:
-        """NumPy takes other models, and the rows whose numbers near the limit of float32."""
-        if self.assessor is None:
-            found: list[Any] = [None] * len(examples.inputs)
-        else:
-            found = self.assessor.assess(examples.inputs, examples.states, level)
-        if all(found):
+    def _assess(self, examples: Examples, level: float) -> Iterator[RowAssessment]:
+        """NumPy takes other models, and batches with numbers near the limit of float32."""
+        found = self.assessor and self.assessor.assess(examples.inputs, examples.states, level)
+        if found is not None:
             return found
-        places = [place for place, assessed in enumerate(found) if assessed is None]
-        gaps = self.reader.gaps_of(examples.states[places])
+        gaps = self.reader.gaps_of(examples.states)
         with np.errstate(all="ignore"):  # `_brief` refuses what overflows
-            assessment = assess(self.model, examples.inputs[places], gaps=gaps, level=level)
-        for row, place in enumerate(places):
-            found[place] = assessment.of_row(row)
-        return found
+            assessment = assess(self.model, examples.inputs, gaps=gaps, level=level)
+        return map(assessment.of_row, range(len(examples.inputs)))
 
     def _with_reasons(self, assessed: RowAssessment, inputs: Float32Array) -> RowAssessment:
         outputs = partial(self.outputs, is_chain=True)

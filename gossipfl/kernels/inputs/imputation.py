@@ -30,15 +30,15 @@ def estimate(imputer, gaps, row, work):
     places = at(work, 0)
     scores = at(work, width)
     residual = at(work, 2 * width)
+    for place in range(width):  # without a branch, so that it is vectorised
+        reading = min(max(row[place], vectors[LOWEST, place]), vectors[HIGHEST, place])
+        scores[place] = (reading - vectors[CENTRE, place]) / vectors[UNIT, place]
     count = 0
     for place in range(width):
         if gaps[place] != 0 and vectors[ESTIMATED, place] > 0:
             places[count] = place
             scores[place] = 0.0
             count += 1
-        else:
-            reading = min(max(row[place], vectors[LOWEST, place]), vectors[HIGHEST, place])
-            scores[place] = (reading - vectors[CENTRE, place]) / vectors[UNIT, place]
     for gap in range(count):
         place = int(places[gap])
         total = 0.0

@@ -351,6 +351,19 @@ def test_a_large_array_takes_the_kernel_unless_its_numbers_are_too_large(monkeyp
     assert model.predict(readings) == pytest.approx(wanted, abs=1e-4)
 
 
+@pytest.mark.usefixtures("twin")
+@pytest.mark.parametrize("model", ["unscaled"], indirect=True)
+def test_a_row_that_is_too_large_for_the_kernel_leaves_the_others_as_they_are(model):
+    rng = np.random.default_rng(9)
+    rows = [draw_readings(rng) | more for more in ({}, {"wind": 1e12}, {"wind": None})]
+    answerer = open_answerer(model)
+    examples = answerer.read(rows, NOW_S)
+    assert answerer.assessor.assess(examples.inputs, examples.states, 90) is None
+    replies = answerer.answer_rows(rows, 90, False, NOW_S)
+    assert_alike(replies, [ask_directly(answerer, row) for row in rows], 1e-4)
+    assert [reply["missing"] for reply in replies] == [[], [], ["wind"]]
+
+
 def test_a_refused_row_leaves_the_others_of_its_list_as_they_are(usual):
     rng = np.random.default_rng(5)
     rows = [draw_row(rng) for _ in range(200)]
