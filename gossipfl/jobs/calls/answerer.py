@@ -157,9 +157,10 @@ class Answerer:
 
     def _assess(self, examples: Examples, level: float) -> Iterator[RowAssessment]:
         """NumPy takes other models, and batches with numbers near the limit of float32."""
-        found = self.assessor and self.assessor.assess(examples.inputs, examples.states, level)
-        if found is not None:
-            return found
+        if self.assessor is not None:
+            found = self.assessor.assess(examples.inputs, examples.states, level)
+            if found is not None:
+                return found
         gaps = self.reader.gaps_of(examples.states)
         with np.errstate(all="ignore"):  # `_brief` refuses what overflows
             assessment = assess(self.model, examples.inputs, gaps=gaps, level=level)
