@@ -353,11 +353,11 @@ def are_durations(column: Column) -> bool:
 
 def _wander(column: Column) -> bool:
     """Whether times without a date rise and fall from row to row. Clocks restart at midnight."""
+    if not has_no_dates(column.values):
+        return False
     steps = np.diff(column.values[~column.missing])
     steps = steps[(steps != 0) & ((np.abs(steps) < DAY_S / 2) | (not column.daily))]
-    if not steps.size or not has_no_dates(column.values):
-        return False
-    return FALLING < float((steps < 0).mean()) < 1 - FALLING
+    return steps.size > 0 and FALLING < float((steps < 0).mean()) < 1 - FALLING
 
 
 def with_durations(table: Table) -> Table:
