@@ -129,7 +129,8 @@ class RowAssessor:
                 yield RowAssessment(numbers[:count], low, high, 0, None, outside, missing)
 
     def _run(self, level: float, asked: object, excesses: Float64Array, out: Float64Array) -> int:
-        rooms = np.empty((WORK_ROOMS, self._room)), np.empty((3, self._room), np.float32)
+        work = np.empty((WORK_ROOMS + len(self._tables.background), self._room))
+        rooms = work, np.empty((3, self._room), np.float32)
         return self._answer_rows(self._tables, _level(level), asked, rooms, excesses, out)
 
 

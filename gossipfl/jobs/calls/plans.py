@@ -2,7 +2,8 @@
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
 import numpy as np
@@ -159,13 +160,14 @@ class Spelling:
 
 
 class Plan(NamedTuple):
-    """lanes: those that the rows have.  keys: for each column of the schema, or else None.
+    """lanes: those that the rows have.
 
+    pick: takes a row's values and a None. Returns the cell of each column, and that None.
     ignored: the keys that are no inputs.  time_key: the one of a time, if the model takes any.
     """
 
     lanes: list[_Lane]
-    keys: list[str | None]
+    pick: Callable[[tuple[Any, ...]], tuple[Any, ...]]
     ignored: list[str]
     spelling: Spelling
     time_key: str | None
@@ -221,7 +223,9 @@ class Plans:
         ignored = [key for key in keys if key not in used and key != clock]
         spelling = self._find_spelling(tuple(spelled))
         lanes = [lane for lane, key in zip(spelling.lanes, found, strict=True) if key is not None]
-        return Plan(lanes, found, ignored, spelling, None if clock in used else clock)
+        places = {key: place for place, key in enumerate([*keys, None])}
+        pick = itemgetter(*(places[key] for key in found), -1)
+        return Plan(lanes, pick, ignored, spelling, None if clock in used else clock)
 
     def _find_spelling(self, keys: tuple[str, ...]) -> Spelling:
         if (spelling := self._spellings.get(keys)) is None:

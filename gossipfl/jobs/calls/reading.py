@@ -166,7 +166,7 @@ class Reader:
             kinds = {str}
         elif len(row) > self._names_max:
             raise _refuse_names()
-        cells = [*map(row.get, plan.keys)]
+        *cells, _ = plan.pick((*row.values(), None))
         for column, slots in plan.spelling.texts:
             cells[column] = slots[cells[column]]
         if str in kinds and str in map(type, cells):

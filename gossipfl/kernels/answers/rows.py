@@ -43,7 +43,8 @@ def answer_rows(
     width = rows.shape[1]
     room = layers.shape[1]
     is_assessed = len(states) > 0
-    fits = fits_model(model, width, room) and work.shape == (WORK_ROOMS, room) and len(layers) == 3
+    fits = fits_model(model, width, room) and len(layers) == 3
+    fits &= work.shape == (WORK_ROOMS + len(doubts[2]), room)
     fits &= out.shape == (len(rows), 3 * count + 1 if is_assessed else count)
     if is_assessed:
         fits &= len(states) == len(rows) and excesses.shape == (len(rows), len(ranges[0]))
@@ -59,6 +60,7 @@ def answer_rows(
     others = at(work, 7 * room)
     variances = at(work, 8 * room)
     failures = 0
+    estimated = 0  # draws whose estimates suit the gaps. A failed sensor has the same in each row.
     for row in range(len(rows)):
         results = at(out, row * out.shape[1])
         for place in range(width):
@@ -69,12 +71,19 @@ def answer_rows(
                 return 1
             continue
         excess, beyond = _move_inside(ranges, inside, at(excesses, row * excesses.shape[1]))
-        has_gaps = _find_gaps(doubts, at(states, row * states.shape[1]), gaps)
+        has_gaps, are_same = _find_gaps(doubts, at(states, row * states.shape[1]), gaps)
+        estimated *= are_same
         draws = len(doubts[2]) if has_gaps else int(excess > 0)
         for output in range(count):
             variances[output] = ((1.0 - rows[row, width - 1]) * doubts[1][output]) ** 2
         for draw in range(draws):
-            _draw(doubts, draw, inside, gaps, at(work, 9 * room), drawn)
+            estimates = at(work, (WORK_ROOMS + draw) * room)
+            if draw == estimated:
+                for place in range(width):
+                    estimates[place] = doubts[2][draw, place]
+                estimate(doubts[3], gaps, estimates, at(work, 9 * room))
+                estimated += 1
+            _draw(doubts, draw, inside, gaps, estimates, drawn)
             is_held = is_held and find_outputs(model, state, drawn, False, others)
             _add_changes(count, kind, results, others, 1 / draws, variances)
         if kind in (CLASSES, DOUBTED_CLASSES):
@@ -142,33 +151,29 @@ def _distance(difference, deviation, reach):
 
 @register_jitable
 def _find_gaps(doubts, states, gaps):
-    """Marks the inputs that stand in for a reading. Returns whether there are any."""
+    """Marks the inputs that stand in for a reading. Returns whether any does, and none changed."""
     owners, _, background, _ = doubts
     has_gaps = False
+    are_same = True
     for place in range(len(owners), background.shape[1]):
         gaps[place] = 0.0
     for place in range(len(owners)):
         state = states[owners[place]]
         is_gap = (state == GAP) | (state == UNKNOWN)
+        are_same &= gaps[place] == is_gap
         gaps[place] = is_gap
         has_gaps |= is_gap
-    return has_gaps
+    return has_gaps, are_same
 
 
 @register_jitable
-def _draw(doubts, draw, inside, gaps, work, out):
-    """The row with readings that its gaps could have had.  work: five times its width."""
-    _, _, background, imputer = doubts
-    vectors, precision = imputer
+def _draw(doubts, draw, inside, gaps, estimates, out):
+    """The row with readings that its gaps could have had.  estimates: of them, in this draw."""
+    _, _, background, (vectors, precision) = doubts
     for place in range(background.shape[1]):
-        out[place] = background[draw, place]
-    estimate(imputer, gaps, out, work)
-    for place in range(background.shape[1]):
-        if gaps[place] == 0:
-            out[place] = inside[place]
-        elif len(precision):
-            other = background[draw, place]
-            other += (inside[place] - out[place]) * vectors[ESTIMATED, place]
+        out[place] = background[draw, place] if gaps[place] else inside[place]
+        if gaps[place] and len(precision):
+            other = out[place] + (inside[place] - estimates[place]) * vectors[ESTIMATED, place]
             out[place] = min(max(other, vectors[LOWEST, place]), vectors[HIGHEST, place])
 
 

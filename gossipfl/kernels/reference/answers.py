@@ -83,7 +83,7 @@ def answer_rows(tables: Tables, level: Any, asked: Any, rooms: Any, excesses: An
     level: the weights f64[levels] of the factors, and the half width of a normal distribution.
     asked: the inputs, their states u8[n, columns] from `make_inputs`, and whether each row can be
         computed from the one before. If the states have no rows, `out` gets the outputs f64[n, k].
-    rooms: f64[WORK_ROOMS, room] and f32[3, room].  excesses: f64[n, c], of each checked reading.
+    rooms: f64[WORK_ROOMS + b, room] and f32[3, room].  excesses: f64[n, c], of checked readings.
     out: f64[n, 3 * k + 1]: values, their lower and their upper ends, and the flags. Classes have
         the likeliest one and its probability in the first two places.
     """
