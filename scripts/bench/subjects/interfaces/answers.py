@@ -1,10 +1,11 @@
-"""The processor time of a node's answers. The peers run while there is no node."""
+"""The processor time of a node's answers."""
 
 from datetime import datetime
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Any, Final
 
 import lightgbm
+import pandas as pd
 
 import gossipfl
 from scripts.bench.common.figures import SMOKE, Figures
@@ -16,7 +17,7 @@ from scripts.bench.subjects.interfaces.learners import (
     taught_node,
 )
 from scripts.bench.subjects.interfaces.pump import SENSORS, as_dicts, make_log, sensor_names
-from scripts.bench.subjects.interfaces.timing import add_ratio, time_call
+from scripts.bench.subjects.interfaces.timing import Call, add_ratio, time_beside
 
 ASKED: Final = 1000
 WIDE: Final = 200
@@ -34,12 +35,15 @@ def _measure_narrow(figures: Figures, seed: int) -> None:
     log = make_log(seed, KNOWN + ASKED)
     numbers = as_dicts(log[KNOWN:], [*SENSORS])
     array = log[[*SENSORS]].to_numpy()
-    forest = taught_forest(log, [*SENSORS], "power")
+    forest = _asking_forest(log, [*SENSORS], "power")
     known = lightgbm.Dataset(array[:KNOWN], log["power"][:KNOWN])
     trees = lightgbm.train({"verbose": -1, "num_threads": 1}, known)
-    forest_s = time_call(lambda n: forest.predict_one(numbers[n % ASKED]))
-    list_s = time_call(lambda _: trees.predict([[*row.values()] for row in numbers]))
-    shap_s = time_call(lambda n: trees.predict(array[[n % ASKED]], pred_contrib=True))
+
+    def predict_list(_: int) -> Any:
+        return trees.predict([[*row.values()] for row in numbers])
+
+    def explain(n: int) -> Any:
+        return trees.predict(array[[n % ASKED]], pred_contrib=True)
 
     names = [*SENSORS, "mode"]
     rows = as_dicts(log[KNOWN:], names)
@@ -49,29 +53,28 @@ def _measure_narrow(figures: Figures, seed: int) -> None:
     with TemporaryDirectory() as state, taught_node(log, names, "power", state) as node:
         client = gossipfl.Node(state)  # it does not start, so it asks by the socket
         cases = {
-            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest_s, 0.8),
-            "ask-gap": (lambda n: node.ask(with_gaps[n % ASKED]), forest_s, 2),
-            "ask-new-text": (lambda n: node.ask(with_new_text[n % ASKED]), forest_s, 2),
-            "ask-datetime": (lambda n: node.ask(with_time[n % ASKED]), forest_s, 1),
-            "predict-dict": (lambda n: node.predict(rows[n % ASKED]), forest_s, 2),
-            "ask-list": (lambda _: node.ask(rows), list_s, 1),
-            "ask-list-gaps": (lambda _: node.ask(with_gaps), list_s, 1.3),
-            "ask-reasons": (lambda n: node.ask(rows[n % ASKED], explain=True), shap_s, 12),
-            "ask-socket": (lambda n: client.ask(rows[n % ASKED]), forest_s, 9),
-            "ask-id": (lambda n: node.ask(rows[n % ASKED], id=n), forest_s, 2),
+            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest, 0.8),
+            "ask-gap": (lambda n: node.ask(with_gaps[n % ASKED]), forest, 2),
+            "ask-new-text": (lambda n: node.ask(with_new_text[n % ASKED]), forest, 2),
+            "ask-datetime": (lambda n: node.ask(with_time[n % ASKED]), forest, 1),
+            "predict-dict": (lambda n: node.predict(rows[n % ASKED]), forest, 2),
+            "ask-list": (lambda _: node.ask(rows), predict_list, 1),
+            "ask-list-gaps": (lambda _: node.ask(with_gaps), predict_list, 1.3),
+            "ask-reasons": (lambda n: node.ask(rows[n % ASKED], explain=True), explain, 12),
+            "ask-socket": (lambda n: client.ask(rows[n % ASKED]), forest, 9),
+            "ask-id": (lambda n: node.ask(rows[n % ASKED], id=n), forest, 2),
         }
-        for name, (call, peer_s, target) in cases.items():
-            add_ratio(figures, name, time_call(call), peer_s, target)
+        for name, (call, peer, target) in cases.items():
+            add_ratio(figures, name, *time_beside(call, peer), target)
 
 
 def _measure_class(figures: Figures, seed: int) -> None:
     log = make_log(seed, KNOWN + ASKED)
     rows = as_dicts(log[KNOWN:], [*SENSORS])
-    forest = taught_forest(log, [*SENSORS], "state")
-    forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
+    forest = _asking_forest(log, [*SENSORS], "state")
     with taught_node(log, [*SENSORS], "state") as node:
-        own_s = time_call(lambda n: node.ask(rows[n % ASKED]))
-    add_ratio(figures, "ask-class", own_s, forest_s, 1.5)
+        times_s = time_beside(lambda n: node.ask(rows[n % ASKED]), forest)
+    add_ratio(figures, "ask-class", *times_s, 1.5)
 
 
 def _measure_wide(figures: Figures, seed: int) -> None:
@@ -79,13 +82,12 @@ def _measure_wide(figures: Figures, seed: int) -> None:
     names = sensor_names(WIDE)
     rows = as_dicts(log[KNOWN:], names)
     with_gaps = [row | GAP for row in rows]
-    forest = taught_forest(log, names, "power")
-    forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
+    forest = _asking_forest(log, names, "power")
     with taught_node(log, names, "power") as node:
-        gap_s = time_call(lambda n: node.ask(with_gaps[n % ASKED]))
-        id_s = time_call(lambda n: node.ask(rows[n % ASKED], id=n))
-    add_ratio(figures, "ask-wide-gap", gap_s, forest_s, 10)
-    add_ratio(figures, "ask-wide-id", id_s, forest_s, 5)
+        gap_s = time_beside(lambda n: node.ask(with_gaps[n % ASKED]), forest)
+        id_s = time_beside(lambda n: node.ask(rows[n % ASKED], id=n), forest)
+    add_ratio(figures, "ask-wide-gap", *gap_s, 10)
+    add_ratio(figures, "ask-wide-id", *id_s, 5)
 
 
 def _measure_history(figures: Figures, seed: int) -> None:
@@ -93,12 +95,17 @@ def _measure_history(figures: Figures, seed: int) -> None:
     log = make_log(seed, KNOWN + ASKED)
     log["power"] = log["power"].ewm(halflife=3).mean()
     rows = as_dicts(log[KNOWN:], [*SENSORS])
-    forest = taught_forest(log, [*SENSORS], "power")
-    forest_s = time_call(lambda n: forest.predict_one(rows[n % ASKED]))
+    forest = _asking_forest(log, [*SENSORS], "power")
     start_s = log["time"][KNOWN].timestamp()
     with taught_node(log, ["time", *SENSORS], "power") as node:
         node.wait(3 * FIRST_ROUNDS, PATIENCE_S)  # for the switch, and the new model's first rounds
         reasons = node.ask(rows[0], time=start_s, explain=True)["contributions"]
         assert SMOKE or len(reasons) > len(SENSORS), "the model has no running means"
-        own_s = time_call(lambda n: node.ask(rows[n % ASKED], time=start_s + 60 * n))
-    add_ratio(figures, "ask-history", own_s, forest_s)
+        times_s = time_beside(lambda n: node.ask(rows[n % ASKED], time=start_s + 60 * n), forest)
+    add_ratio(figures, "ask-history", *times_s)
+
+
+def _asking_forest(log: pd.DataFrame, names: list[str], target: str) -> Call:
+    forest = taught_forest(log, names, target)
+    rows = as_dicts(log[KNOWN:], names)
+    return lambda n: forest.predict_one(rows[n % ASKED])

@@ -28,7 +28,7 @@ def measure(figures: Figures, seed: int, is_quick: bool) -> None:
             show, train, node = _time_commands(path)
             add_ratio(figures, f"show-{path.stem}", *show, 2.2)
             add_ratio(figures, f"train-{path.stem}", *train)
-            add_ratio(figures, f"node-{path.stem}", *node, 3)
+            add_ratio(figures, f"node-{path.stem}", *node, 1.5)
 
 
 def _write_files(folder: Path, seed: int, rows: int) -> list[Path]:

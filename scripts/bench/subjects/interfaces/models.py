@@ -12,7 +12,7 @@ from sklearn.preprocessing import OneHotEncoder, StandardScaler
 import gossipfl
 from scripts.bench.common.figures import Figures, small
 from scripts.bench.subjects.interfaces.pump import SENSORS, as_dicts, make_log
-from scripts.bench.subjects.interfaces.timing import add_ratio, time_call
+from scripts.bench.subjects.interfaces.timing import add_ratio, time_beside
 
 ROWS: Final = small(30_000, 300)
 TRAINING_ROWS: Final = small(2000, 200)
@@ -28,7 +28,7 @@ def measure(figures: Figures, seed: int, is_quick: bool) -> None:
     columns = make_column_transformer((StandardScaler(), numbers), (OneHotEncoder(), ["mode"]))
     peer_plain = _fit_peer(StandardScaler(), known[numbers].to_numpy(), known["power"])
     peer_mixed = _fit_peer(columns, known[mixed], known["power"])
-    for size, rows, target in (("many", log, 2.5), ("one", log[:1], None)):
+    for size, rows, target in (("many", log, 1.8), ("one", log[:1], None)):
         cases = {
             "array": (own_plain, peer_plain.predict, rows[numbers].to_numpy()),
             "frame": (own_mixed, peer_mixed.predict, rows[["time", *mixed]]),
@@ -39,12 +39,11 @@ def measure(figures: Figures, seed: int, is_quick: bool) -> None:
             ),
         }
         for name, (model, peer, given) in cases.items():
-            own_s = _time_with(model.predict, given)
-            add_ratio(figures, f"model-{name}-{size}", own_s, _time_with(peer, given), target)
+            add_ratio(figures, f"model-{name}-{size}", *_time_with(model, peer, given), target)
 
 
-def _time_with(predict: Any, given: Any) -> float:
-    return time_call(lambda _: predict(given))
+def _time_with(model: gossipfl.Model, peer: Any, given: Any) -> tuple[float, float]:
+    return time_beside(lambda _: model.predict(given), lambda _: peer(given))
 
 
 def _fit_peer(preparation: Any, inputs: Any, targets: Any) -> Any:

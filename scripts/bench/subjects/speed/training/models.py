@@ -141,7 +141,7 @@ MODELS = {
         recurrent("gru", 512, shares=None),
         recurrent("fastgrnn", 128, shares=(60, 80)),
         recurrent("fastgrnn", 512, shares=None),
-        convolutional(shares=(70, 65)),
+        convolutional(shares=(37, 35)),
         transformer(32, 32, shares=(60, 80)),
     )
 }
