@@ -385,7 +385,7 @@ class Operator:
         """Revoke a device that this directory does not know, or whose name another one has too."""
         with self.locked():
             ledger = self.ledger
-            for member in ledger.members:
+            for member in (each for each in ledger.members if not each.revoked):
                 if member.serial == serial and len(_keys_named(ledger.members, member.name)) < 2:
                     raise ConfigError(
                         f"number {serial} belongs to {member.name}: revoke it by its name"

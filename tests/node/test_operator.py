@@ -157,6 +157,8 @@ def test_a_repeated_revocation_spares_the_device_that_has_returned(operator, dev
     operator.admit("returned", device.public, PEER)
     signed = operator.revoke("pi")
     assert open_revocations(signed, authority=operator.authority.public).serials == {1}
+    signed = operator.revoke_serial(1)
+    assert open_revocations(signed, authority=operator.authority.public).serials == {1}
     with pytest.raises(ConfigError, match="pi is revoked: admit it again"):
         operator.renew("pi")
 

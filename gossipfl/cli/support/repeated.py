@@ -10,7 +10,7 @@ from gossipfl.common.listing import join
 # Scripts repeat other options on purpose, to override a default of their own.
 NAMING: Final = (
     *("--cluster", "--state", "--model", "--architecture"),
-    *("--machine", "--task", "--join", "--like"),
+    *("--machine", "--task", "--join", "--like", "--target"),
 )
 
 

@@ -160,7 +160,7 @@ class WaitingIds:
         """The requests that get the result for an id. Raises Refusal."""
         lot = self._waiting.get(name) or self.find_learnt(name, learnt)
         if not lot:
-            reason = f"none of the last {WAITING_MAX:,} requests that the node keeps has it"
+            reason = "none of the requests that the node still keeps has it"
             raise Refusal("id", f"{reason}: ask again with its readings", HTTPStatus.NOT_FOUND)
         if lot[0].readings == _AMBIGUOUS:
             reason = "it was asked with different readings: ask again with a new id"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gossipfl.cli import status, watch
+from gossipfl.cli import node, status, watch
 from gossipfl.cli.support.repeated import warn_of_repeated
 
 
@@ -11,6 +11,7 @@ from gossipfl.cli.support.repeated import warn_of_repeated
     [
         (watch, "--cluster barn --text --cluster=dairy", "uses dairy and leaves out barn"),
         (status, "--state a --state b --state c", "uses c and leaves out a and b"),
+        (node, "--target y --target z", "uses z and leaves out y"),
         (watch, "--cluster barn --cluster barn", ""),
         (watch, "--cluster barn --alarm --cluster", ""),
         (watch, "--page 1 --page 2", ""),
