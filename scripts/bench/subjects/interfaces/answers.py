@@ -93,7 +93,7 @@ def _measure_wide(figures: Figures, seed: int) -> None:
 def _measure_history(figures: Figures, seed: int) -> None:
     """The target lags, so the node takes running means. Each question moves them by a minute."""
     log = make_log(seed, KNOWN + ASKED)
-    log["power"] = log["power"].ewm(halflife=3).mean()
+    log["power"] += 20 * log["flow"].ewm(halflife=3).mean()
     rows = as_dicts(log[KNOWN:], [*SENSORS])
     forest = _asking_forest(log, [*SENSORS], "power")
     start_s = log["time"][KNOWN].timestamp()
