@@ -584,7 +584,7 @@ def admissions_of(members: list[Member], serial: int) -> set[int]:
 
 
 def _find_named(members: list[Member], name: str, directory: Path) -> Member:
-    """A revoked one only if no present member has the name."""
+    """Returns a revoked member only if no present member has the name."""
     found = [member for member in members if member.name == name]
     if len(_keys_named(members, name)) > 1:
         numbers = " and ".join(str(each.serial) for each in found if not each.revoked)

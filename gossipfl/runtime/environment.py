@@ -2,8 +2,6 @@
 
 import os
 from collections.abc import Awaitable, Callable, Collection, Sequence
-from contextvars import copy_context
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -70,22 +68,11 @@ class Environment:
     lasting_work: LastingWork | None = None
 
 
-@trio.lowlevel.enable_ki_protection
 async def run_in_thread(function: Callable[..., Any], *args: Any) -> Any:
-    """`Environment.run_blocking` on a device. `trio.to_thread` adds a turn of the loop to each."""
-    limiter = trio.to_thread.current_default_thread_limiter()
-    try:
-        limiter.acquire_nowait()
-    except trio.WouldBlock:
-        with trio.CancelScope(shield=True):
-            await limiter.acquire()
-    try:
-        call_soon = trio.lowlevel.current_trio_token().run_sync_soon
-        deliver = partial(call_soon, trio.lowlevel.reschedule, trio.lowlevel.current_task())
-        trio.lowlevel.start_thread_soon(partial(copy_context().run, function, *args), deliver)
-        return await trio.lowlevel.wait_task_rescheduled(lambda _: trio.lowlevel.Abort.FAILED)
-    finally:
-        limiter.release()
+    """`Environment.run_blocking` on a device."""
+    # Shielded, because trio starts no thread for a task that is already cancelled.
+    with trio.CancelScope(shield=True):
+        return await trio.to_thread.run_sync(function, *args)
 
 
 async def run_abandonable(function: Callable[..., Any], *args: Any) -> Any:

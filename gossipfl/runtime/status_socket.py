@@ -181,7 +181,7 @@ def _look_up(line: bytes, queries: Mapping[str, Query]) -> tuple[Answer, Query]:
 
 async def call_query(query: Query, request: Mapping[str, object]) -> object:
     """Call a query with those keys of a request that it takes."""
-    # A program's call passes only queries that take all keys: `signature` is as slow as an answer.
+    # `signature` is as slow as an answer, so the queries that serve calls take all keys.
     if not (hasattr(query, "__code__") and query.__code__.co_flags & CO_VARKEYWORDS):
         request = {name: request[name] for name in signature(query).parameters if name in request}
     found = query(**request)

@@ -150,8 +150,7 @@ def _remove_codes(rows: Float32Array, schema: Schema, scale: Scale) -> None:
     for name, rule, places in zip(schema.row_columns, schema.rules, schema.places, strict=True):
         if rule.kind == "number" and name not in schema.increases:
             lane = rows[:, places[0]]
-            distances = np.abs(lane - scale.mean[places[0]]) * scale.inverse_deviation[places[0]]
-            lane[lone_codes(lane, rule.offset, distances)] = np.nan
+            lane[lone_codes(lane, rule.offset, scale.distances(lane, places[0]))] = np.nan
 
 
 def fill_lane(lane: Float32Array, gaps: Mask, reach: int | IndexArray, value: float | None) -> None:

@@ -24,7 +24,7 @@ from gossipfl.data.dataset import (
 from gossipfl.data.preprocessing.blanks import are_blank, without_blanks
 from gossipfl.data.sampling.days import DaySamples
 from gossipfl.data.sampling.known_rows import KnownRows
-from gossipfl.data.sampling.origin import Arrival
+from gossipfl.data.sampling.origin import Arrival, Origin
 from gossipfl.data.sampling.quota import ClassQuota
 from gossipfl.data.sampling.reservoir import Reservoir, Unanswered
 from gossipfl.data.sampling.rewrites import are_among, find_changes
@@ -273,18 +273,22 @@ class Readings:
         self._add_to_days(arrival, rows)
         origin = arrival.origin
         is_plain = self.places > 0 and not is_start and not are_blank(rows)[0]
-        if origin and len(origin.lines) == 1 and is_plain:  # `_add_labelled` is five times slower
-            is_held, is_known = self._splitter.split_row(origin, RESULTS)
-            if is_held:
-                self._hold_back(rows)
-            else:
-                self._train.add(rows)
-            if self._is_supervised and not is_known:
-                self._unanswered.add(rows)
+        if origin and len(origin.lines) == 1 and is_plain:
+            self._add_lesson(origin, rows)
             return rows
         none = np.zeros(len(arrival), np.bool_)
         correction = Correction(~none, none, none, is_whole=True)
         return self._add_labelled(arrival, rows, RESULTS, correction, 0.0 if is_start else None)
+
+    def _add_lesson(self, origin: Origin, row: Dataset) -> None:
+        """`_add_labelled` for one row, in a fifth of the time."""
+        is_held, is_known = self._splitter.split_row(origin, RESULTS)
+        if is_held:
+            self._hold_back(row)
+        else:
+            self._train.add(row)
+        if self._is_supervised and not is_known:
+            self._unanswered.add(row)
 
     def _add_to_days(
         self, arrival: Arrival, rows: Dataset, without: Float64Array | None = None

@@ -153,6 +153,11 @@ class Scale:
         """Whether readings gave the scale of an input. Without any, it is the identity."""
         return bool(self.mean[place] != 0 or self.inverse_deviation[place] != 1)
 
+    def distances(self, values: Float32Array, place: int) -> Float32Array:
+        """f32[n]: of inputs at one place from their mean, in deviations."""
+        found: Float32Array = np.abs(values - self.mean[place]) * self.inverse_deviation[place]
+        return found
+
     def steps(self, raw: int) -> Steps:
         """The same as `apply` for one example, for exported models."""
         scaled = Apply("subtract", self.mean), Apply("multiply", self.inverse_deviation)

@@ -22,7 +22,7 @@ class FlatRow(NamedTuple):
     """readings: by names such as "weather.wind".  opened: the keys of objects and lists.
 
     parts: the names of their readings.  left_out: those of their other members.
-    unusual: all readings but floats that are too small for a Unix time. Only they need checks.
+    unusual: the readings that need checks. The others are floats too small for a Unix time.
     """
 
     readings: Document

@@ -16,7 +16,7 @@ from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.lessons.results.store import ResultStore
 
-# Requests that other threads can leave for the node's, which then reads them without a pause.
+# Requests that other threads can queue. The node's thread then reads them all without a pause.
 OFFERED_MAX: Final = 200
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "

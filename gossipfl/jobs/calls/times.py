@@ -23,7 +23,7 @@ class FoundTime(NamedTuple):
 
 
 def find_time(question: Question, now_s: float, zone: ZoneInfo | None) -> FoundTime:
-    """That of its newest row."""
+    """The time of the question's newest row."""
     time_s = question.time_s
     if (key := find_clock(question.rows[-1], zone)) is not None:
         time_s = time_s or read_time(question.rows[-1], key, zone)

@@ -60,7 +60,7 @@ def answer_rows(
     others = at(work, 7 * room)
     variances = at(work, 8 * room)
     failures = 0
-    estimated = 0  # draws whose estimates suit the gaps. A failed sensor has the same in each row.
+    estimated = 0  # draws whose estimates are valid. They stay so while rows have the same gaps.
     for row in range(len(rows)):
         results = at(out, row * out.shape[1])
         for place in range(width):
@@ -151,7 +151,7 @@ def _distance(difference, deviation, reach):
 
 @register_jitable
 def _find_gaps(doubts, states, gaps):
-    """Marks the inputs that stand in for a reading. Returns whether any does, and none changed."""
+    """Marks the inputs that stand in for a reading. Returns `has_gaps` and `are_same`."""
     owners, _, background, _ = doubts
     has_gaps = False
     are_same = True
@@ -168,7 +168,7 @@ def _find_gaps(doubts, states, gaps):
 
 @register_jitable
 def _draw(doubts, draw, inside, gaps, estimates, out):
-    """The row with readings that its gaps could have had.  estimates: of them, in this draw."""
+    """The row with readings that its gaps could have had.  estimates: for the background row."""
     _, _, background, (vectors, precision) = doubts
     for place in range(background.shape[1]):
         out[place] = background[draw, place] if gaps[place] else inside[place]

@@ -71,9 +71,8 @@ def test_a_batch_in_an_object_still_gives_its_newest_values():
 def test_a_lesson_keeps_the_meaning_of_a_stated_unit(value, stored):
     question = read_question({"readings": {AIR: value}}, None)
     row = all_readings(question, find_time(question, 0, None), ["y"], PLAIN)
-    assert with_numbers(row, question, lambda: reader_of().check(question, 2e9)) == pytest.approx(
-        stored
-    )
+    kept = with_numbers(row, question, lambda: reader_of().check(question, 2e9))
+    assert kept == pytest.approx(stored)
 
 
 def test_a_text_that_was_stored_before_the_first_model_keeps_its_unit():

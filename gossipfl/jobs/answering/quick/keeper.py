@@ -316,15 +316,16 @@ class _Feed:
         self.layer.follow(ModelOutputs(model))
 
     def learn(self, machine: str, rows: Dataset) -> None:
-        assert self.layer is not None
+        layer = self.layer
+        assert layer is not None
         new, has_lost = self.rows.add(machine, rows)
         if has_lost:  # single lessons show only after a while that they are taught again
             # They have pushed older lessons out of the layer, which count again now.
             lessons = self.rows.read()
             if lessons is not None:
-                self.layer.restart(lessons, _first_answers(self.outlook), self.rows.read_stored())
+                layer.restart(lessons, _first_answers(layer.outlook), self.rows.read_stored())
         elif new is not None:
-            self.layer.learn(new)
+            layer.learn(new)
 
 
 def _first_answers(outlook: Outlook | None) -> dict[int, Float64Array]:

@@ -19,6 +19,7 @@ from gossipfl.data.cells.words import find_name, is_missing
 from gossipfl.data.cleaning.measures import change_to, with_units
 from gossipfl.data.cleaning.sparse import stray_columns
 from gossipfl.data.format import FileFormat
+from gossipfl.data.preprocessing.labels import label_text
 from gossipfl.data.preprocessing.named_rows import table_of
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.results.matching import Cell, Result
@@ -210,9 +211,11 @@ def is_date(cell: Cell) -> bool:
 
 def as_csv(lines: Iterable[Iterable[Cell]]) -> bytes:
     text = io.StringIO()
-    csv.writer(text, lineterminator="\n").writerows([map(_as_written, line) for line in lines])
+    csv.writer(text, lineterminator="\n").writerows([map(_text_of, line) for line in lines])
     return text.getvalue().encode(errors="replace")
 
 
-def _as_written(cell: Cell) -> Cell | int:
-    return int(cell) if isinstance(cell, float) and cell.is_integer() else cell
+def _text_of(cell: Cell) -> str:
+    if isinstance(cell, float):
+        return label_text(cell) if cell.is_integer() else repr(cell)
+    return cell or ""

@@ -53,7 +53,7 @@ def _measure_narrow(figures: Figures, seed: int) -> None:
     with TemporaryDirectory() as state, taught_node(log, names, "power", state) as node:
         client = gossipfl.Node(state)  # it does not start, so it asks by the socket
         cases = {
-            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest, 0.8),
+            "ask-complete": (lambda n: node.ask(rows[n % ASKED]), forest, 0.5),
             "ask-gap": (lambda n: node.ask(with_gaps[n % ASKED]), forest, 2),
             "ask-new-text": (lambda n: node.ask(with_new_text[n % ASKED]), forest, 2),
             "ask-datetime": (lambda n: node.ask(with_time[n % ASKED]), forest, 1),

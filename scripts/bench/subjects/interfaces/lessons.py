@@ -20,7 +20,7 @@ from scripts.bench.subjects.interfaces.timing import add_ratio
 TAUGHT: Final = small(500, 5)
 LAST_ROUNDS: Final = 2
 # The target and the number of sensors of each log, and the ratio at which its single lessons aim.
-LOGS: Final = {"value": ("power", 10, 2), "wide": ("power", 200, 2), "class": ("state", 10, 20)}
+LOGS: Final = {"value": ("power", 10, 2), "wide": ("power", 200, 2), "class": ("state", 10, 10)}
 
 
 def _time_stored_forest(forest: Any, lessons: list[tuple[dict[str, Any], Any]]) -> float:
