@@ -280,6 +280,17 @@ def test_two_factors_share_their_product(columns):
     assert values.ravel() == pytest.approx([4, 4, 4] + [0] * (columns - 3))
 
 
+@pytest.mark.parametrize("columns", [3, 12])
+def test_a_column_that_never_differs_adds_exactly_nothing(columns):
+    def rounds_by_place(x):
+        return x.sum(1, keepdims=True) + 1e-7 * np.arange(len(x))[:, None]
+
+    owners = np.append(np.arange(columns), 2)  # only the second input of the third column differs
+    row = np.append(np.ones(columns), 3.0)
+    values = shapley_values(rounds_by_place, row, np.ones((2, columns + 1)), owners)
+    assert np.flatnonzero(values).tolist() == [2]
+
+
 @pytest.mark.parametrize("target", ["power", "state"])
 def test_contributions_equal_those_of_shap(train, target):
     shap = pytest.importorskip("shap")
