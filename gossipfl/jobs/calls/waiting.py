@@ -87,19 +87,22 @@ class WaitingIds:
     def is_new(self, name: str) -> bool:
         """Whether `add` would need no lessons, and give the id no new meaning."""
         lot = self._waiting.get(name)
-        if lot:
-            return lot[0].lot_s > self.earlier_s
-        return self._lots.get(name) is None
+        return self._is_open(lot) if lot else self._lots.get(name) is None
+
+    def _is_open(self, lot: Lot) -> bool:
+        """Whether further requests join it: it is from this run, and has had no result."""
+        return lot[0].lot_s > max(self.earlier_s, self._lots.get(lot[0].id) or 0.0)
 
     def add(self, name: str, asked: Asked, learnt: Learnt) -> Reuse | None:
         """Once an id is learnt, or after a pause or a restart, it can get a new meaning."""
         lot = self._waiting.get(name, [])
-        if lot and lot[0].lot_s > self.earlier_s and not _is_after_pause(asked, lot[-1]):
+        if lot and self._is_open(lot) and not _is_after_pause(asked, lot[-1]):
             if _find_equal(lot, asked.rows) is None:
                 self._put(self._make_request(asked)._replace(id=name, until_s=lot[0].lot_s))
             return None
         lessons = self.find_learnt(name, learnt)
-        repeated = _find_equal(lessons, asked.rows)
+        candidates = [lesson for lesson in lessons if not _has_other_time(asked, lesson)]
+        repeated = _find_equal(candidates, asked.rows)
         if repeated is not None:
             self._repeat(repeated)
             return None
@@ -108,10 +111,8 @@ class WaitingIds:
         return Reuse(former[0].lot_s <= self.earlier_s) if former else None
 
     def _repeat(self, lesson: Result) -> None:
-        """It counts once. After a restart, only those of its lot that are asked get a result."""
-        lot = self._waiting.get(lesson.id, [])
-        is_waiting = any(request.key == lesson.key for request in lot)
-        if lesson.lot_s <= self.earlier_s and not is_waiting:
+        """It counts once. Only those of its lot that are asked again get the next result."""
+        if all(request.key != lesson.key for request in self._waiting.get(lesson.id, [])):
             self._put(_as_request(lesson))
 
     def _make_request(self, asked: Asked, name: str = "") -> Result:
@@ -242,6 +243,10 @@ def _is_after_pause(asked: Asked, last: Result) -> bool:
     if asked.time_s and last.time_s:
         return asked.time_s - last.time_s > LOT_PAUSE_S
     return asked.now_s - last.since_s > LOT_PAUSE_S
+
+
+def _has_other_time(asked: Asked, lesson: Result) -> bool:
+    return None not in (asked.time_s, lesson.time_s) and asked.time_s != lesson.time_s
 
 
 def _as_request(lesson: Result) -> Result:

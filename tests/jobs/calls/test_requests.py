@@ -129,6 +129,35 @@ def test_a_lot_that_is_asked_again_after_a_restart_counts_once_and_only_with_tho
     assert [request.key for request in waiting.find("a", {"a": lot})] == [lot[0].key, lot[2].key]
 
 
+def learn_lot(*asked):
+    waiting = WaitingIds([], LotIndex())
+    for each in asked:
+        waiting.add("a", each, {})
+    lot = [request._replace(values=(5.0,)) for request in waiting.find("a", {})]
+    for lesson in lot:
+        waiting.settle(lesson)
+    return waiting, {"a": lot}
+
+
+def test_an_id_that_returns_with_one_of_its_rows_leaves_the_others_their_result():
+    waiting, learnt = learn_lot(Asked([{"flow": 1.0}], 2e9), Asked([{"flow": 2.0}], 2e9))
+    add(waiting, "a", 1, learnt)
+    assert [request.key for request in waiting.find("a", learnt)] == [learnt["a"][0].key]
+    assert not waiting.is_new("a")
+    add(waiting, "a", 3, learnt)
+    (request,) = waiting.find("a", learnt)
+    assert request.lot_s > learnt["a"][0].lot_s
+
+
+@pytest.mark.parametrize(("time_s", "is_repeated"), [(2e9, True), (None, True), (2e9 + 60, False)])
+def test_equal_readings_of_another_time_are_a_new_lesson(time_s, is_repeated):
+    asked = Asked([{"flow": 1.0}], 2e9, time_s=2e9)
+    waiting, learnt = learn_lot(asked)
+    waiting.add("a", asked._replace(time_s=time_s), learnt)
+    (request,) = waiting.find("a", learnt)
+    assert (request.key == learnt["a"][0].key) == is_repeated
+
+
 def test_a_forgotten_id_does_not_fall_back_to_its_former_row():
     waiting = WaitingIds([], LotIndex())
     add(waiting, "a", 1)
