@@ -12,10 +12,17 @@ NAMING: Final = (
     *("--cluster", "--state", "--model", "--architecture"),
     *("--machine", "--task", "--join", "--like", "--target"),
 )
+_ONE_TARGET: Final = (
+    "This command takes one --target. To predict several columns, repeat the option with "
+    "`gossipfl cluster create`, `cluster define` or `train`."
+)
 
 
 def warn_of_repeated(command: click.Command, arguments: Sequence[str]) -> None:
-    """Prints a line on standard error for each such option."""
+    """Prints a line on standard error for each such option.
+
+    Raises UsageError for --target, because a dropped target would become an input.
+    """
     if isinstance(command, click.Group) or not _may_repeat(arguments):
         return
     options = [each for each in command.params if isinstance(each, click.Option)]
@@ -31,12 +38,13 @@ def warn_of_repeated(command: click.Command, arguments: Sequence[str]) -> None:
         *earlier, last = given.get(str(own.name)) or [None]
         flag = next((each for each in reversed(option.opts) if each in NAMING), None)
         dropped = [each for each in dict.fromkeys(earlier) if each != last]
-        if flag and dropped and not option.multiple:
-            left_out = join([_shown(each) for each in dropped])
-            sentence = (
-                f"{flag} takes one value, so it uses {_shown(last)} and leaves out {left_out}"
-            )
-            click.echo(f"gossipfl: {sentence}; run the command for each", err=True)
+        if not (flag and dropped) or option.multiple:
+            continue
+        if flag == "--target":
+            raise click.UsageError(_ONE_TARGET)
+        left_out = join([_shown(each) for each in dropped])
+        sentence = f"{flag} takes one value, so it uses {_shown(last)} and leaves out {left_out}"
+        click.echo(f"gossipfl: {sentence}; run the command for each", err=True)
 
 
 def _shown(value: object) -> str:
