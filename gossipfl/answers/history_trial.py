@@ -41,7 +41,7 @@ COLUMNS_MAX: Final = 48
 CUTS: Final = (1 / 2, 2 / 3, 5 / 6, 1)
 # History has to leave at most this share of the error. Single rows lose about a tenth by it.
 RATIO_MAX: Final = 0.9
-# Errors below this share of the targets' variance differ by the chance of training.
+# Errors below this share of the values' variance differ by the chance of training.
 FLOOR: Final = 0.001
 
 # A half-life, and the raw, labelled rows of one device with these means, in the order of time.
@@ -134,7 +134,9 @@ def _later_errors(like: Manifest, schema: Schema, rows: Dataset) -> Float64Array
         earlier = with_some_single(rows.take(np.arange(first)))
         answers = _answer(encoding, earlier, rows.take(np.arange(first, end)))
         squares = np.square(answers - truth[first:end]) / np.where(variances, variances, 1)
-        errors.append(squares.mean() + FLOOR)
+        # Below the error of one wrong class, two models differ only in how sure they are.
+        floor = 2 / (squares.size * variances) if schema.classes else FLOOR
+        errors.append(squares.mean() + floor)
     return np.array(errors)
 
 

@@ -70,6 +70,21 @@ def test_a_sensor_without_lag_gets_the_model_without_history():
     np.testing.assert_array_equal(found.predict(log), forbidden.predict(log))
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_classes_that_one_row_tells_apart_get_no_history(seed):
+    """Both models are right in each row. That one is a little surer is no gain."""
+    rng = np.random.default_rng(seed)
+    log = motor(seed).drop(columns="winding").assign(state=rng.choice(["idle", "busy"], ROWS))
+    log["load"] = rng.normal(np.where(log.state == "busy", 60, 20), 4)
+    assert "minutes" not in repr(gossipfl.train(log, target="state"))
+
+
+def test_a_class_that_lags_gets_history():
+    log = motor(0)
+    log["winding"] = np.where(log.winding > log.winding.median(), "hot", "cool")
+    assert "the last 8 minutes" in repr(gossipfl.train(log, target="winding"))
+
+
 def test_rows_without_times_get_nearly_the_answers_without_history(model, plain):
     later = motor(1)
     rows = later[["load", "air"]]

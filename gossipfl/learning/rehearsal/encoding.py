@@ -153,10 +153,12 @@ class SummaryCodec:
     def _present_mean(self, mean: Float32Array, sources: IndexArray) -> Float32Array:
         """A new column is unknown. A new text or mark of a known column has not occurred.
 
-        Rows from before their running means are single rows.
+        The history of single rows is unknown too, or what they teach would hold only without one.
         """
         present = np.where(sources >= 0, mean[sources], np.float32(np.nan))
-        np.nan_to_num(present[len(present) - self.schema.history_width :], copy=False)
+        history = present[len(present) - self.schema.history_width :]
+        if not history.any():
+            history[:] = np.nan
         for places in self._categories:
             if not np.isnan(present[places]).all():
                 present[places] = np.nan_to_num(present[places])

@@ -45,6 +45,21 @@ def test_a_later_definition_can_add_drop_and_reorder_columns_and_classes(rng):
     assert rows.features.mean(0) == pytest.approx((58, 200), abs=0.5)
 
 
+@pytest.mark.parametrize("has_history", [False, True])
+def test_a_class_of_single_rows_is_rehearsed_with_the_history_of_the_own_rows(rng, has_history):
+    def with_history(rows, value):
+        features = np.pad(rows.features, ((0, 0), (0, later.history_width)), constant_values=value)
+        return log_of(features, rows.targets)
+
+    later = PUMPS.with_history(60.0)
+    leaking = pump(rng, LEAK)
+    schema, rows = (later, with_history(leaking, 0)) if has_history else (PUMPS, leaking)
+    summaries = SummaryCodec(later).decode(SummaryCodec(schema).encode(summaries_of(rows, rng)))
+    rehearsed = rehearsal_of(later, with_history(pump(rng, OK), 1), summaries, rng).rows
+    assert set(rehearsed.targets) == {LEAK}
+    assert (rehearsed.features[:, 2:] == 1).all()
+
+
 def test_a_new_text_has_not_occurred_in_earlier_summaries(rng):
     def codec(*texts):
         return SummaryCodec(attrs.evolve(PUMPS, recipe=(ColumnRule(), ColumnRule.of_texts(texts))))
