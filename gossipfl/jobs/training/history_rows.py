@@ -1,6 +1,7 @@
 """Reads the rows of a node's machine with which it tests running means."""
 
 import math
+from contextlib import closing
 from functools import reduce
 
 import numpy as np
@@ -56,10 +57,11 @@ def _find_times(own: TrainingRows, rows: Dataset) -> Float64Array:
     times = np.where(is_time(moments_of_rows(rows)), moments_of_rows(rows), np.nan)
     is_lesson = are_lessons(rows)
     if is_lesson.any() and own.lessons_path is not None:
-        from gossipfl.sources.lessons.results.store import read_lessons  # most nodes have none
+        from gossipfl.sources.lessons.results.store import open_lessons  # most nodes have none
 
-        lessons, _ = read_lessons(own.lessons_path, NEWEST_ROWS)
-        stated = {each.since_s: each.time_s for each in lessons}
+        with closing(open_lessons(own.lessons_path, writes=False)) as store:
+            parts = store.read_parts(NEWEST_ROWS)  # all at once would take hundreds of megabytes
+            stated = {each.since_s: each.time_s for part in parts for each in part}
         times[is_lesson] = [stated.get(each) or math.nan for each in times[is_lesson].tolist()]
     return times
 
