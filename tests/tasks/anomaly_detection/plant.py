@@ -42,13 +42,21 @@ def plant(first: int, count: int, seed: int = 0, **added: Any) -> Columns:
 
 
 class Plant:
-    """A machine whose learning phase is over.  days: of its history."""
+    """A machine whose learning phase is over.  days: of its history, unless that is given."""
 
-    def __init__(self, log: Path, days: float = 10, seed: int = 0, **settings: Any) -> None:
-        self.log, self.count, self._seed = log, int(days * DAY), seed
+    def __init__(
+        self,
+        log: Path,
+        days: float = 10,
+        seed: int = 0,
+        history: Columns | None = None,
+        **settings: Any,
+    ) -> None:
+        history = history or plant(0, int(days * DAY), seed)
+        self.log, self.count, self._seed = log, len(history["time"]), seed
         self.seen: dict[int, dict] = {}
         self.changed: list[dict] = []
-        self.model = staying(schema_of(write(log, plant(0, self.count, seed))))
+        self.model = staying(schema_of(write(log, history)))
         self.start(None, **settings)
         found = read(log, schema=self.model.manifest.schema, given=UTC)
         self.condition.learn(examples := Forecasts(found.features, found.targets), 1.0)

@@ -500,8 +500,10 @@ def _is_like_alarm(readings: Float32Array, change: Event, rows: DatedRows) -> bo
 def _unsound(event: Event, lead_s: float) -> Stretch:
     """The time around an event from which nothing is learnt."""
     since_s, until_s = event.stretch
+    # A fault grows before it shows. If that were learnt, its alarm could end while it lasts.
+    onset_s = ONSET_S if event.pause_s or event.until_s is None else 0.0
     # A change shows in the median of a day, so it can have lasted for a part of the next one.
-    return since_s - lead_s - ONSET_S * bool(event.pause_s), until_s + DAY_S * event.is_repaired
+    return since_s - lead_s - onset_s, until_s + DAY_S * event.is_repaired
 
 
 def _is_part(event: Event, change: Event) -> bool:

@@ -275,3 +275,20 @@ def test_a_meter_without_readings_at_night_is_not_frozen(tmp_path):
     is_missing = np.isnan(lanes[:, schema.target.index(meter)])
     assert is_missing[is_night].all()
     assert is_missing[~is_night].sum() <= 3  # the first row of each day
+
+
+def test_midnight_does_not_end_the_alarm_of_a_fault_that_has_grown_slowly(tmp_path):
+    def room(first, rises):
+        rows = first + np.arange(len(rises))
+        noise = np.random.default_rng(first).normal(size=(3, len(rows)))
+        return {
+            "time": plant(first, len(rows))["time"],
+            "ambient": 22 + 0.4 * noise[0] + rises,
+            "humidity": 45 + noise[1],
+            "power": 3000 + 40 * noise[2],
+        }
+
+    evening = 10 * DAY - 20
+    machine = Plant(tmp_path / "room.csv", history=room(0, np.zeros(evening)))
+    found = machine.append(room(evening, np.minimum(0.75 * np.arange(32), 18)))
+    assert (found.label, machine.blamed) == ("unusual", ["ambient"])
