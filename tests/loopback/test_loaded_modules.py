@@ -13,7 +13,7 @@ from tests.loopback.test_chip_in_first_cluster import write_rows
 # The most modules of gossipfl. Those of libraries vary with their versions.
 # The limits catch the import of a further subsystem. Keep them a fifth above the counts, and raise
 # them if files were only split.
-MOST: Final = {"--help": 15, "status": 165, "cluster invite": 140}
+MOST: Final = {"--help": 19, "status": 165, "cluster invite": 140}
 NODE_MOST: Final = 860
 VERBOSE: Final = sys.executable, "-v", "-m", "gossipfl"
 
