@@ -30,24 +30,16 @@ def shapley_values(
     function: f64[n, k] for f32[n, inputs].  owners: i64[inputs], the column of each input.
     """
     columns = int(owners.max()) + 1
-    method = _exact if columns <= EXACT_COLUMNS else _sampled
-    values = method(function, row, background, owners, columns)
+    if columns <= EXACT_COLUMNS:
+        values = _exact(function, row, background, owners, columns)
+    else:
+        orders = _draw_orders(columns, len(background))
+        others = background.repeat(len(orders) // len(background), axis=0)
+        gains = np.diff(_walk(function, row, others, orders[:, owners], columns + 1), axis=1)
+        values = gains[np.arange(len(orders))[:, None], orders].mean(0)
     # A column that never differs adds nothing, but equal rows of a batch can round differently.
     values[np.bincount(owners, (row != background).any(0)) == 0] = 0
     return values
-
-
-def _sampled(
-    function: Function,
-    row: Float32Array,
-    background: Float32Array,
-    owners: IndexArray,
-    columns: int,
-) -> Float64Array:
-    orders = _draw_orders(columns, len(background))
-    others = background.repeat(len(orders) // len(background), axis=0)
-    gains = np.diff(_walk(function, row, others, orders[:, owners], columns + 1), axis=1)
-    return np.asarray(gains[np.arange(len(orders))[:, None], orders].mean(0))
 
 
 @lru_cache(4)

@@ -153,7 +153,7 @@ class SummaryCodec:
     def _present_mean(self, mean: Float32Array, sources: IndexArray) -> Float32Array:
         """A new column is unknown. A new text or mark of a known column has not occurred.
 
-        The history of single rows is unknown too, or what they teach would hold only without one.
+        Rows without times have an unknown history. With zeros, they would teach no timed question.
         """
         present = np.where(sources >= 0, mean[sources], np.float32(np.nan))
         history = present[len(present) - self.schema.history_width :]

@@ -500,7 +500,7 @@ def _is_like_alarm(readings: Float32Array, change: Event, rows: DatedRows) -> bo
 def _unsound(event: Event, lead_s: float, layout: ReadingsLayout) -> Stretch:
     """The time around an event from which nothing is learnt."""
     since_s, until_s = event.stretch
-    # A cause is blamed only far from its range. Learning its way there would end its alarm.
+    # A cause is blamed only far outside its range. Learning the rise before would end its alarm.
     is_far = event.until_s is None and event.cause in layout.causes
     onset_s = ONSET_S if event.pause_s or is_far else 0.0
     # A change shows in the median of a day, so it can have lasted for a part of the next one.
