@@ -101,8 +101,7 @@ class WaitingIds:
                 self._put(self._make_request(asked)._replace(id=name, until_s=lot[0].lot_s))
             return None
         lessons = self.find_learnt(name, learnt)
-        candidates = [lesson for lesson in lessons if not _has_other_time(asked, lesson)]
-        repeated = _find_equal(candidates, asked.rows)
+        repeated = _find_repeated(lessons, asked)
         if repeated is not None:
             self._repeat(repeated)
             return None
@@ -149,7 +148,7 @@ class WaitingIds:
             lot.clear()
         lot_s = lot[0].lot_s if lot else request.lot_s
         known = [*self._waiting.get(name, ()), *self.find_learnt(name, learnt), *lot]
-        lot.append(_find_equal(known, asked.rows) or request._replace(id=name, until_s=lot_s))
+        lot.append(_find_repeated(known, asked) or request._replace(id=name, until_s=lot_s))
         return lot[-1]
 
     def find_learnt(self, name: str, learnt: Learnt) -> Lot:
@@ -245,8 +244,11 @@ def _is_after_pause(asked: Asked, last: Result) -> bool:
     return asked.now_s - last.since_s > LOT_PAUSE_S
 
 
-def _has_other_time(asked: Asked, lesson: Result) -> bool:
-    return None not in (asked.time_s, lesson.time_s) and asked.time_s != lesson.time_s
+def _find_repeated(lot: Lot, asked: Asked) -> Result | None:
+    """Equal readings are no repetition if both state a time, and these times differ."""
+    if asked.time_s is not None:
+        lot = [request for request in lot if request.time_s in (None, asked.time_s)]
+    return _find_equal(lot, asked.rows)
 
 
 def _as_request(lesson: Result) -> Result:

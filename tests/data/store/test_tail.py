@@ -163,3 +163,22 @@ def test_a_diagnostic_that_no_model_reads_can_have_a_limit(tmp_path, header):
     (found,) = Source(path, schema).tail(("flow", "battery")).read(START_S + 300)
     newest = {name: signal.values[-1] for name, signal in found.columns.items()}
     assert newest == ({"flow": 10.5, "battery": 88} if header == "battery" else {"flow": 10.5})
+
+
+@pytest.mark.parametrize(("first", "later"), [(987_654_000, 987_654_321), (5, 987_654_321)])
+@pytest.mark.parametrize("is_input", [False, True])
+def test_a_total_of_nine_digits_keeps_its_last_ones(log, is_input, first, later):
+    def rows(start, totals):
+        pairs = zip(lines(start, start + len(totals)).splitlines(), totals, strict=True)
+        return "".join(f"{line},{total}\n" for line, total in pairs)
+
+    like = log.with_name("like.csv")
+    shutil.copy(log, like)
+    log.write_text(HEADER.replace("\n", ",energy\n") + rows(0, range(first, first + 300)))
+    schema = infer_schema(log if is_input else like, "state")
+    tail = Source(log, schema).tail(["energy"], None, limited=["energy"])
+    (history,) = tail.read(START_S)
+    assert history.columns["energy"].values.tolist() == [*range(first, first + 300)]
+    append(log, rows(300, range(later, later + 400)))
+    (new,) = tail.read(START_S)
+    assert new.columns["energy"].values.tolist() == [*range(later, later + 400)]

@@ -158,6 +158,14 @@ def test_equal_readings_of_another_time_are_a_new_lesson(time_s, is_repeated):
     assert (request.key == learnt["a"][0].key) == is_repeated
 
 
+@pytest.mark.parametrize(("time_s", "is_repeated"), [(2e9, True), (None, True), (2e9 + 60, False)])
+def test_a_lesson_of_another_time_replaces_none_with_its_id_and_readings(time_s, is_repeated):
+    asked = Asked([{"flow": 1.0}], 2e9, time_s=2e9)
+    waiting, learnt = learn_lot(asked)
+    request = waiting.take("a", asked._replace(time_s=time_s), learnt)
+    assert (request.key == learnt["a"][0].key) == is_repeated
+
+
 def test_a_forgotten_id_does_not_fall_back_to_its_former_row():
     waiting = WaitingIds([], LotIndex())
     add(waiting, "a", 1)
