@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.common.vocabulary.names import name_key
-from gossipfl.data.cells.numbers import find_offset
+from gossipfl.data.cells.numbers import FLOAT32_MAX
 from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import conversion, unit_of_name
 from gossipfl.data.cells.wallclock import has_no_dates
@@ -294,12 +294,12 @@ def numbers_of(
     if rule.kind == "category":
         return np.where(column.missing, np.nan, 0.0)
     origin, cells, _ = _read_column(column, name, rule, given, source)
-    if rule.kind == "number":  # the model's offset can be too far from these for float32
-        factor, shift = origin.change
-        readings = (cells.astype(np.float64) + origin.base) * factor + shift
-        rule = attrs.evolve(rule, offset=find_offset(readings))
-    inputs = _as_numbers([(origin._replace(rule=rule), cells)])
-    return inputs[:, 0].astype(np.float64) + rule.offset
+    if rule.kind != "number":
+        return _as_numbers([(origin, cells)])[:, 0].astype(np.float64)
+    # A model's input is float32, and would lose the last digits of a large total.
+    factor, shift = origin.change
+    readings = (cells.astype(np.float64) + origin.base) * factor + shift
+    return np.where(np.abs(readings) <= FLOAT32_MAX, readings, np.nan)
 
 
 def _as_numbers(lanes: Sequence[tuple[Origin, NDArray[Any]]]) -> Float32Array:

@@ -140,11 +140,12 @@ class SummaryCodec:
             return None
         is_known = sources >= 0
         shares = (np.maximum(steps[:, sources], -STEPS) * is_known / STEPS).astype(np.float32)
+        present = self._present_mean(mean, sources)
         return Summary(
             label=self.classes.index(label) if self.classes else NO_CLASS,
             count=1 << count_bits,
-            mean=self._present_mean(mean, sources),
-            variance=variance[sources] * is_known,
+            mean=present,
+            variance=variance[sources] * (is_known & ~np.isnan(present)),
             loadings=shares[self._values :],
             level=level,
             slopes=shares[: self._values] * steepest[:, None],

@@ -20,7 +20,7 @@ from gossipfl.jobs.calls.limits import QUEUED_MAX, RATE_MAX, WAITING_MAX, Refusa
 from gossipfl.jobs.calls.reading import Reader
 from gossipfl.jobs.calls.requests import decode, read_time
 from gossipfl.jobs.calls.service import Load
-from gossipfl.jobs.calls.waiting import Asked, WaitingIds
+from gossipfl.jobs.calls.waiting import LOT_MAX, Asked, WaitingIds
 from gossipfl.sources.lessons.results.lot_index import LotIndex
 
 RULES = {
@@ -164,6 +164,20 @@ def test_a_lesson_of_another_time_replaces_none_with_its_id_and_readings(time_s,
     waiting, learnt = learn_lot(asked)
     request = waiting.take("a", asked._replace(time_s=time_s), learnt)
     assert (request.key == learnt["a"][0].key) == is_repeated
+    assert request.lot_s == learnt["a"][0].lot_s
+
+
+def test_lessons_with_one_id_and_equal_readings_begin_another_lot_when_theirs_is_full():
+    waiting = WaitingIds([], LotIndex())
+    lots = {}
+    learnt = {}
+    for minute in range(LOT_MAX + 1):
+        waiting.begin_call()
+        lesson = waiting.take("a", Asked([{"flow": 1.0}], 2e9, time_s=2e9 + 60 * minute), learnt)
+        waiting.settle(lesson)
+        learnt = {"a": lots.setdefault(lesson.lot_s, [])}
+        learnt["a"].append(lesson)
+    assert [*map(len, lots.values())] == [LOT_MAX, 1]
 
 
 def test_a_forgotten_id_does_not_fall_back_to_its_former_row():

@@ -60,6 +60,20 @@ def test_a_class_of_single_rows_is_rehearsed_with_the_history_of_the_own_rows(rn
     assert (rehearsed.features[:, 2:] == 1).all()
 
 
+def test_values_are_rehearsed_if_the_history_varies_around_a_mean_of_zero(rng):
+    """The rounded means of a group are like that if few of its members have times."""
+    schema = TURBINES.with_history(60.0)
+    rows = turbine(rng, 2, 14)
+    history = rng.normal(size=(len(rows), schema.history_width)).astype(np.float32)
+    rows = log_of(np.hstack([rows.features, history]), rows.targets)
+    summaries = summaries_of(rows, rng)
+    for summary in summaries:
+        summary.mean[-schema.history_width :] = 0
+    codec = SummaryCodec(schema)
+    for summary in codec.decode(codec.encode(summaries)):
+        assert np.isfinite(summary.values_at(rows.features)).all()
+
+
 def test_a_new_text_has_not_occurred_in_earlier_summaries(rng):
     def codec(*texts):
         return SummaryCodec(attrs.evolve(PUMPS, recipe=(ColumnRule(), ColumnRule.of_texts(texts))))
