@@ -12,7 +12,7 @@ from gossipfl.common.options import read_options
 from gossipfl.lab.gains.fleet import read_fleet
 from gossipfl.offline_training.spec import TrainSpec
 from scripts.bench.common.figures import Figures
-from scripts.bench.subjects.fleets import sklearn_runs
+from scripts.bench.subjects.fleets import gains, sklearn_runs
 from scripts.bench.subjects.fleets.cases import Errors, Measurer, with_gap
 from scripts.bench.subjects.fleets.cloud import with_names
 from scripts.bench.subjects.fleets.marked import EARLIER, TEST, Marked
@@ -39,6 +39,22 @@ def holdouts(tmp_path):
         return [*read_fleet(tmp_path, None, spec).holdouts.values()]
 
     return read
+
+
+def test_a_private_cluster_is_measured_on_a_fleet_whose_target_lags(tmp_path, monkeypatch):
+    rng = np.random.default_rng(0)
+    for name in "ab":
+        loads = rng.uniform(0, 100, 40).repeat(15)
+        heats = np.convolve(loads, 0.07 * 0.93 ** np.arange(60))[: len(loads)]
+        times = np.datetime64("2026-03-02T00:00:00") + 10 * np.arange(len(loads))
+        lines = map("{},{:.2f},{:.2f}".format, times, loads, heats)
+        (tmp_path / f"{name}.csv").write_text("\n".join(["time,load,heat", *lines]))
+    monkeypatch.setattr(gains, "data_of", lambda *_: str(tmp_path))
+    source = evolve(FLEETS["air"], options={"target": "heat"})
+    assert gains.read_source("motors", source, 0, None).manifest.schema.history_s
+    fleet = gains.read_source("motors", source, 0, None, is_private=True)
+    errors = Measurer(fleet, 3, has_controls=False, privacy="epsilon=3").everyone(fleet.holdouts)
+    assert np.isfinite(errors.together).all()
 
 
 def test_a_device_lacks_the_range_of_half_of_its_later_rows(holdouts):

@@ -121,7 +121,8 @@ def _measure(
         fleet, few = Marked.read(source, devices).prepare(seed)
         yield from _measure_with(make_measurer(fleet), few)
     elif not (source.is_forecast and seed):
-        yield from measure_cases(make_measurer(read_source(name, source, seed, devices)), source)
+        fleet = read_source(name, source, seed, devices, is_private=bool(asked.privacy))
+        yield from measure_cases(make_measurer(fleet), source)
 
 
 def main() -> None:
@@ -176,10 +177,14 @@ def _sum_up(
     figures.finish(is_repeatable=True)
 
 
-def read_source(name: str, source: Source, seed: int, devices: int | None) -> Fleet:
+def read_source(
+    name: str, source: Source, seed: int, devices: int | None, *, is_private: bool = False
+) -> Fleet:
+    """A private cluster has no running means, so the models beside it get none either."""
     data = find_file(data_of(name, source))
     progress(f"reading {name}")
-    fleet = read_fleet(data, None, read_options(TrainSpec, {**source.options, "seed": seed}))
+    options = {**source.options, "seed": seed} | ({"history": False} if is_private else {})
+    fleet = read_fleet(data, None, read_options(TrainSpec, options))
     prepare_model(fleet.manifest)
     return evolve(fleet, holdouts=dict(islice(fleet.holdouts.items(), devices)))
 

@@ -62,7 +62,7 @@ def _read(name: str | Path, seed: int, devices: int | None) -> tuple[Fleet, Hold
     if isinstance(name, Path):
         return Marked.read(name, devices, keeps_times=True).prepare(seed)
     source = small(FLEETS, MADE_UP)[name]
-    fleet = read_source(name, source, seed, devices)
+    fleet = read_source(name, source, seed, devices, is_private=True)
     return fleet, {device: rows.shortened(source.few) for device, rows in fleet.holdouts.items()}
 
 
