@@ -46,6 +46,11 @@ def _ridge(
 def _logistic(
     spec: Sequential, values: Float32Array, known: Dataset, asked: Float32Array
 ) -> Float64Array:
+    if len(values) < values.shape[1]:
+        # The coefficients lie in the span of the rows, in which each step costs far less.
+        basis, _ = np.linalg.qr(values.T)
+        values = values @ basis
+        asked = asked @ basis
     targets = known.targets.reshape(len(known), -1).astype(np.float32)
     rows = ModelRows(spec, values, targets)
     precision = PENALTY * np.eye(values.shape[1] + 1)

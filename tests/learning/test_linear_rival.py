@@ -34,3 +34,16 @@ def test_classes_reach_the_optimum_of_the_penalised_loss():
     coefficients = np.linalg.lstsq(inputs, logits, rcond=None)[0]
     gradient = inputs.T @ (np.eye(3)[classes] - probabilities(logits))
     assert gradient == pytest.approx(PENALTY * coefficients, abs=0.02)
+
+
+def test_classes_of_fewer_rows_than_inputs_reach_that_optimum_too():
+    readings = np.random.default_rng(0).normal(size=(30, 40))
+    standard = ((readings - readings[:9].mean(0)) / readings[:9].std(0)).astype(np.float32)
+    classes = np.arange(9) % 3
+    columns = tuple(f"sensor {number}" for number in range(40))
+    schema = Schema(columns=columns, target="y", classes=("low", "usual", "high"))
+    known = Dataset(features=standard[:9], targets=classes, columns=columns, source="test")
+    logits = linear_outputs(Manifest(cluster="test", schema=schema).model(), known, standard)
+    inputs = np.column_stack([standard, np.ones(len(standard))])
+    optimum = inputs[:9].T @ (np.eye(3)[classes] - probabilities(logits[:9])) / PENALTY
+    assert logits == pytest.approx(inputs @ optimum, abs=0.05)
