@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from typing import Final
 
-import attrs
 import numpy as np
 
 from gossipfl.common.arrays import Float32Array
@@ -16,26 +15,32 @@ SHOWN: Final = 0.25
 # Such a column is anomalous this number of ranges away, or this share of its only reading.
 MARGIN: Final = 3.0
 CONSTANT_MARGIN: Final = 0.25
+# This share of the rows, the newest, does not widen its range. A fault may be growing in them.
+NEWEST: Final = 0.1
 
 
 def watch_steady(
     limits: Limits, readings: Float32Array, weather: Sequence[int], symptoms: Sequence[int]
 ) -> Limits:
-    """With narrower margins for the weather that has been steady, and has explained no symptom.
+    """With narrower limits for the weather that has been steady, and has explained no symptom.
 
-    readings: f32[n, w], normal ones of some days. Within hours, real weather can be steady too.
+    readings: f32[n, w], normal ones of some days, the oldest first. Within hours, real weather can
+        be steady too.
     """
-    margin = limits.margin.copy()
+    lows, highs, margin = np.array([limits.low, limits.high, limits.margin])
     for place in weather:
-        low = float(limits.low[place])
-        high = float(limits.high[place])
-        size = max(abs(low), abs(high))
         rows = readings[~np.isnan(readings[:, place])]
-        if not len(rows) or high - low >= STEADY * size:
+        if not len(rows):
             continue
-        if _shown_share(rows[:, place], rows[:, symptoms]) < SHOWN:
+        settled = rows[: len(rows) - int(NEWEST * len(rows)), place]
+        low = float(settled.min())
+        high = float(settled.max())
+        size = max(abs(low), abs(high))
+        if high - low < STEADY * size and _shown_share(rows[:, place], rows[:, symptoms]) < SHOWN:
+            lows[place] = low
+            highs[place] = high
             margin[place] = min(margin[place], MARGIN * (high - low) or CONSTANT_MARGIN * size)
-    return attrs.evolve(limits, margin=margin)
+    return Limits(lows, highs, margin)
 
 
 def _shown_share(cause: Float32Array, symptoms: Float32Array) -> float:

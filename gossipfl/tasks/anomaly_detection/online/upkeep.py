@@ -440,7 +440,7 @@ class Upkeep:
         events = [x for x in known if x.told_s and not any(_is_part(x, one) for one in changed)]
         # A fault shows in the siblings' relations only when it has lasted.
         lead_s = LASTING * self.schema.step_s if self.phase in ANY_GUIDED else 0.0
-        stretches = {each: _unsound(each, lead_s, layout) for each in events}
+        stretches = {each: _unsound(each, lead_s) for each in events}
         lasting = (
             stretches[x] for x in events if x.until_s is None or x.score >= GROSS or x.is_repaired
         )
@@ -497,14 +497,11 @@ def _is_like_alarm(readings: Float32Array, change: Event, rows: DatedRows) -> bo
     return all(map(len, parts)) and abs(now - alarm) < abs(now - before)
 
 
-def _unsound(event: Event, lead_s: float, layout: ReadingsLayout) -> Stretch:
+def _unsound(event: Event, lead_s: float) -> Stretch:
     """The time around an event from which nothing is learnt."""
     since_s, until_s = event.stretch
-    # A cause is blamed only far outside its range. Learning the rise before would end its alarm.
-    is_far = event.until_s is None and event.cause in layout.causes
-    onset_s = ONSET_S if event.pause_s or is_far else 0.0
     # A change shows in the median of a day, so it can have lasted for a part of the next one.
-    return since_s - lead_s - onset_s, until_s + DAY_S * event.is_repaired
+    return since_s - lead_s - ONSET_S * bool(event.pause_s), until_s + DAY_S * event.is_repaired
 
 
 def _is_part(event: Event, change: Event) -> bool:

@@ -277,7 +277,8 @@ def test_a_meter_without_readings_at_night_is_not_frozen(tmp_path):
     assert is_missing[~is_night].sum() <= 3  # the first row of each day
 
 
-def test_midnight_does_not_end_the_alarm_of_a_fault_that_has_grown_slowly(tmp_path):
+@pytest.mark.parametrize("rows_before", [6, 16, 20])
+def test_a_fault_that_grows_slowly_around_midnight_has_its_alarm(tmp_path, rows_before):
     def room(first, rises):
         rows = first + np.arange(len(rises))
         noise = np.random.default_rng(first).normal(size=(3, len(rows)))
@@ -288,7 +289,7 @@ def test_midnight_does_not_end_the_alarm_of_a_fault_that_has_grown_slowly(tmp_pa
             "power": 3000 + 40 * noise[2],
         }
 
-    evening = 10 * DAY - 20
+    evening = 10 * DAY - rows_before
     machine = Plant(tmp_path / "room.csv", history=room(0, np.zeros(evening)))
     found = machine.append(room(evening, np.minimum(0.75 * np.arange(32), 18)))
     assert (found.label, machine.blamed) == ("unusual", ["ambient"])
