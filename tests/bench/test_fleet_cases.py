@@ -47,7 +47,7 @@ def test_a_private_cluster_is_measured_on_a_fleet_whose_target_lags(tmp_path, mo
         loads = rng.uniform(0, 100, 40).repeat(15)
         heats = np.convolve(loads, 0.07 * 0.93 ** np.arange(60))[: len(loads)]
         times = np.datetime64("2026-03-02T00:00:00") + 10 * np.arange(len(loads))
-        lines = map("{},{:.2f},{:.2f}".format, times, loads, heats)
+        lines = map("{},{:.2f},{:.2f}".format, times, loads, heats, strict=True)
         (tmp_path / f"{name}.csv").write_text("\n".join(["time,load,heat", *lines]))
     monkeypatch.setattr(gains, "data_of", lambda *_: str(tmp_path))
     source = evolve(FLEETS["air"], options={"target": "heat"})
