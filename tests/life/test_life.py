@@ -198,7 +198,7 @@ def test_the_life_has_each_event_of_the_page():
 
 
 @pytest.mark.skipif(not (COMPILER and shutil.which("make")), reason=NO_COMPILER)
-@pytest.mark.timeout(1800)  # its many commands take ten minutes on a busy computer
+@pytest.mark.timeout(1800)  # its many commands take nine minutes on a busy computer
 def test_one_cluster_goes_through_all_events(site, device):
     life = Life(site, device)
     commands = read_commands()

@@ -148,7 +148,7 @@ class WaitingIds:
             lot.clear()
         known = [*self._waiting.get(name, ()), *self.find_learnt(name, learnt), *lot]
         # Equal readings of another time join their lot, so that a repetition finds both rows.
-        equal = _find_equal(known, asked.rows) if len(known) < LOT_MAX else None
+        equal = _find_equal(known, asked.rows) if not lot and len(known) < LOT_MAX else None
         lot_s = (lot[0] if lot else equal or request).lot_s
         lot.append(_find_repeated(known, asked) or request._replace(id=name, until_s=lot_s))
         return lot[-1]

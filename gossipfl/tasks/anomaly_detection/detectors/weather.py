@@ -15,7 +15,7 @@ SHOWN: Final = 0.25
 # Such a column is anomalous this number of ranges away, or this share of its only reading.
 MARGIN: Final = 3.0
 CONSTANT_MARGIN: Final = 0.25
-# This share of the rows, the newest, does not widen its range. A fault may be growing in them.
+# Its range leaves out this share of the newest rows, because a fault may be growing in them.
 NEWEST: Final = 0.1
 
 
