@@ -1,6 +1,6 @@
 """Makes the requests of calls from what programs have: rows, lists, columns and data frames."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from gossipfl.common.limits import CALL_BYTES_MAX
@@ -68,7 +68,7 @@ def as_ids(given: Any, rows: Any) -> list[Any]:
 def split_requests(requests: list[Any]) -> list[str]:
     """The JSON of batches within the limits of a call. Raises DataError."""
     bodies = [*map(encode, requests)]
-    return [f"[{','.join(bodies[part])}]" for part in _split(requests, map(len, bodies))]
+    return [f"[{','.join(bodies[part])}]" for part in _split(requests, [*map(len, bodies)])]
 
 
 def split_questions(requests: list[Any]) -> list[list[Any]]:
@@ -78,7 +78,7 @@ def split_questions(requests: list[Any]) -> list[list[Any]]:
 
 def split_lessons(requests: list[Any]) -> list[list[Any]]:
     """Batches for the node's own process.  requests: from `as_json`. Raises DataError."""
-    return [requests[part] for part in _split(requests, map(measure_lesson, requests))]
+    return [requests[part] for part in _split(requests, [*map(measure_lesson, requests)])]
 
 
 def measure_lesson(request: Any) -> int:
@@ -101,22 +101,35 @@ def _measure(value: Any) -> int:
     return len('"":0,') * len(value) + sum(map(len, value)) + sum(map(_measure, parts))
 
 
-def _split(requests: list[Any], sizes: Iterable[int]) -> Iterator[slice]:
+def _split(requests: list[Any], sizes: Sequence[int]) -> Iterator[slice]:
     """The batches, at least one.  sizes: the bytes of each request."""
     first = 0
+    while (end := _find_limit(requests, sizes, first)) < len(requests):
+        # Only the lessons of one call form a lot, and a node remembers one lot of each id.
+        ends = (place for place in range(end, first, -1) if not _continues_lot(requests, place))
+        end = next(ends, end)
+        yield slice(first, end)
+        first = end
+    yield slice(first, None)
+
+
+def _find_limit(requests: list[Any], sizes: Sequence[int], first: int) -> int:
+    """The end of the longest batch that begins with this request."""
     total = 1
     explained = 0
-    for place, (request, size) in enumerate(zip(requests, sizes, strict=True)):
-        explains = wants_reasons(request)
-        is_full = place - first == BATCH_MAX or explained + explains > EXPLAINED_MAX
-        if place > first and (is_full or total + size + 1 > CALL_BYTES_MAX):
-            yield slice(first, place)
-            first = place
-            total = 1
-            explained = 0
-        total += size + 1
-        explained += explains
-    yield slice(first, None)
+    for place in range(first, len(requests)):
+        total += sizes[place] + 1
+        explained += wants_reasons(requests[place])
+        is_full = place - first == BATCH_MAX or explained > EXPLAINED_MAX
+        if place > first and (is_full or total > CALL_BYTES_MAX):
+            return place
+    return len(requests)
+
+
+def _continues_lot(requests: list[Any], place: int) -> bool:
+    pair = requests[place - 1 : place + 1]
+    former, name = (each.get("id") if isinstance(each, dict) else None for each in pair)
+    return name is not None and bool(name == former)
 
 
 def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:

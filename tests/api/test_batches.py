@@ -88,6 +88,17 @@ def test_any_number_of_requests_is_split_at_the_limits_of_a_call(request_, count
 
 
 @pytest.mark.parametrize(
+    ("lot_rows", "sizes"), [(30, [990, 990, 60]), (100, [1000, 1000, 40]), (2040, [1000, 1000, 40])]
+)
+def test_the_rows_of_a_lot_stay_in_one_batch_if_they_fit(lot_rows, sizes):
+    lessons = [{"id": row // lot_rows, "readings": {"a": row}} for row in range(2040)]
+    batches = split_lessons(lessons)
+    assert [*map(len, batches)] == sizes
+    assert [lesson for batch in batches for lesson in batch] == lessons
+    assert [*map(json.loads, split_requests(lessons))] == batches
+
+
+@pytest.mark.parametrize(
     ("reading", "count"), [("x", 270_000), ("😀", 23_000), ([-1.2345678901234567e-100], 11_000)]
 )
 def test_a_lesson_without_json_has_the_limit_of_its_json(reading, count):

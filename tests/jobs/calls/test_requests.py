@@ -167,6 +167,20 @@ def test_a_lesson_of_another_time_replaces_none_with_its_id_and_readings(time_s,
     assert request.lot_s == learnt["a"][0].lot_s
 
 
+def test_a_reading_that_is_held_displaces_no_other_row_of_its_lot():
+    flows = [1.0] + [2.0] * LOT_MAX
+    asked = (Asked([{"flow": flow}], 2e9, time_s=2e9 + row) for row, flow in enumerate(flows))
+    _, learnt = learn_lot(*asked)
+    assert [lesson.readings for lesson in learnt["a"]] == [({"flow": 1.0},), ({"flow": 2.0},)]
+
+
+def test_a_lesson_after_a_long_pause_leaves_the_last_lot_of_its_id_alone():
+    waiting, learnt = learn_lot(*(Asked([{"flow": flow}], 2e9, time_s=2e9) for flow in (1.0, 2.0)))
+    next_day_s = 2e9 + 86_400
+    request = waiting.take("a", Asked([{"flow": 1.0}], next_day_s, time_s=next_day_s), learnt)
+    assert request.lot_s > learnt["a"][0].lot_s
+
+
 def test_lessons_with_one_id_and_equal_readings_begin_another_lot_when_theirs_is_full():
     waiting = WaitingIds([], LotIndex())
     lots = {}
