@@ -97,7 +97,7 @@ class WaitingIds:
         """Once an id is learnt, or after a pause or a restart, it can get a new meaning."""
         lot = self._waiting.get(name, [])
         if lot and self._is_open(lot) and not _is_after_pause(asked, lot[-1]):
-            # Whatever their times, equal readings would only displace the lot's other rows.
+            # Equal readings count once, even at other times, or they would displace other rows.
             if _find_equal(lot, asked.rows) is None:
                 self._put(self._make_request(asked)._replace(id=name, until_s=lot[0].lot_s))
             return None
@@ -149,6 +149,7 @@ class WaitingIds:
             lot.clear()
         known = [*self._waiting.get(name, ()), *self.find_learnt(name, learnt), *lot]
         # Equal readings of another time join their lot, so that a repetition finds both rows.
+        # After a long pause they do not, because a correction would overwrite the old results.
         may_join = not lot and 0 < len(known) < LOT_MAX and not _is_after_pause(asked, known[-1])
         equal = _find_equal(known, asked.rows) if may_join else None
         lot_s = (lot[0] if lot else equal or request).lot_s
