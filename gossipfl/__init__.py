@@ -36,7 +36,7 @@ if TYPE_CHECKING:
         TransformerBlock,
     )
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"
 __all__ = [
     "GRU",
     "AveragePool1D",

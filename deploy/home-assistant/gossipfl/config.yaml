@@ -1,7 +1,7 @@
 # An app for Home Assistant OS. docs/guides/deployment.md has the steps.
 name: gossipfl
 slug: gossipfl
-version: 0.13.0
+version: 0.14.0
 description: Learns from this home's entities, alone or together with other devices
 arch: [aarch64, amd64]
 init: false

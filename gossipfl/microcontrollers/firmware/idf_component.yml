@@ -1,4 +1,4 @@
-version: "0.13.0"
+version: "0.14.0"
 description: Learns together with other devices, without sharing readings
 license: Apache-2.0
 dependencies:
