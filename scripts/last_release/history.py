@@ -14,7 +14,7 @@ FIGURES: Final = "docs/measurements/figures.json"
 
 
 def last_release(clone: Path) -> str:
-    """Returns its tag. Releases up to 0.12.0 have none, and the changelog names their commits."""
+    """Returns its tag. Releases up to 0.13.0 have none, and the changelog names their commits."""
     changelog = (clone / "CHANGELOG.md").read_text("utf-8")
     version, commit = re.findall(rf"(?m)^## ({VERSION})\n+(?:Commit (\w+))?", changelog)[0]
     return commit or f"v{version}"

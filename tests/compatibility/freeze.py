@@ -26,6 +26,7 @@ from tests.compatibility.sixth_release import sixth_release
 from tests.compatibility.statuses import statuses
 from tests.compatibility.tenth_release import tenth_release
 from tests.compatibility.third_release import third_release
+from tests.compatibility.thirteenth_release import thirteenth_release
 from tests.compatibility.twelfth_release import twelfth_release
 
 
@@ -54,6 +55,7 @@ SUBJECTS = {
     "statuses": (statuses, 1),
     "tenth": (tenth_release, 1),
     "third": (third_release, 1),
+    "thirteenth": (thirteenth_release, 1),
     "twelfth": (twelfth_release, 1),
 }
 OF_EACH_RELEASE = ("answers", "commands", "defaults", "documented", "events", "statuses")

@@ -1,4 +1,4 @@
-"""Real nodes of 0.12.0 and of today form one cluster, and older nodes are refused."""
+"""Real nodes of 0.13.0 and of today form one cluster, and older nodes are refused."""
 
 import json
 import shutil
@@ -17,7 +17,7 @@ from tests.compatibility.nodes import LOCAL, running
 from tests.compatibility.seventh_release import STATE
 from tests.compatibility.test_ninth_release import extract_release, losses_of
 
-LAST = "b8e53102e"
+LAST = "428b5e313"
 SIXTH = "4992fbe8"
 FAULTS = {"link.down", "exchange.refused", "training.restored", "training.failed", "state.damaged"}
 # The mean speed and current of each class.
@@ -73,7 +73,7 @@ def test_each_side_learns_the_class_of_the_other_and_an_upgrade_loses_nothing(
         )
         join = "--join", f"gfli1-{invitation}"
         nodes[second] = stack.enter_context(running(second, *options, *join, *peer))
-        for home, version in (old, "0.12.0"), (new, gossipfl.__version__):
+        for home, version in (old, "0.13.0"), (new, gossipfl.__version__):
             status = status_when(nodes[home], home / STATE, lambda status: status.get("exchanges"))
             assert status["version"] == version
         nodes[old].until(lambda: recognises(old, "slip"))

@@ -15,7 +15,7 @@ from tests.runtime.state.test_migration import set_format
 
 ARCHIVES = sorted(HERE.glob("*.tar.*"))
 # Releases before 0.12 all wrote the oldest format.
-FORMATS = {"twelfth.tar.xz": 6}
+FORMATS = {"twelfth.tar.xz": 6, "thirteenth.tar.xz": 6}
 CONVERTED = {"alarms", "own networks", "own mixture", "anomalies", "fleet"}
 
 

@@ -103,7 +103,7 @@ def test_the_rows_of_a_private_batch_stay_used(stored):
 @pytest.mark.long
 def test_a_viewer_of_the_last_release_shows_a_local_class_as_unknown(tmp_path_factory, monkeypatch):
     release = tmp_path_factory.mktemp("r")
-    extract_release(release, "b8e53102e")
+    extract_release(release, "428b5e313")
     monkeypatch.setenv("GOSSIPFL_NO_COMPILER", "1")
     home = tmp_path_factory.mktemp("h")
     monkeypatch.setenv("HOME", str(home))

@@ -37,7 +37,7 @@ def test_the_status_of_a_release_is_shown(name, run, monkeypatch):
 
 
 def test_an_answer_of_another_kind_is_one_sentence(run, monkeypatch):
-    monkeypatch.setattr("gossipfl.cli.release.ask_node", lambda *_: RELEASED["0.12 gateway"])
+    monkeypatch.setattr("gossipfl.cli.release.ask_node", lambda *_: RELEASED["0.13 gateway"])
     status, _, errors = run("release", "status")
     assert status == 2
     assert "of another kind or version (name is missing): check --state" in errors

@@ -41,7 +41,7 @@ def view(
         "validation_loss": loss,
         "validation_rows": rows,
         "neighbours": [
-            RELEASED["0.12 node"]["neighbours"][0] | {"name": f"node-{other}"} for other in near
+            RELEASED["0.13 node"]["neighbours"][0] | {"name": f"node-{other}"} for other in near
         ],
     }
     parameters = np.array([score, 0], np.float32)

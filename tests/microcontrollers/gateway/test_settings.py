@@ -138,7 +138,7 @@ def test_status_shows_each_device(
     fresh = {**lamp, "name": "pump", "enrolled": False, "state": "not seen", "battery": None}
     fresh |= {"link": None, "silent_s": None, "unfit": "the model is too large for it"}
     fresh |= {"name": "pump-2", "enrolled_as": "pump"}
-    answer = RELEASED["0.12 gateway"] | {"devices": [lamp, fresh], "wires": ["udp 0.0.0.0:7412"]}
+    answer = RELEASED["0.13 gateway"] | {"devices": [lamp, fresh], "wires": ["udp 0.0.0.0:7412"]}
     print_devices(from_json(GatewayStatus, answer))
     text = " ".join(capsys.readouterr().out.split())
     for part in (

@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[3]
 STATES = (
     "state.tar.gz",
     *(f"{x}.tar.xz" for x in ("second", "third", "fourth", "fifth", "sixth", "seventh")),
-    *(f"{x}.tar.xz" for x in ("eighth", "ninth", "tenth", "eleventh", "twelfth")),
+    *(f"{x}.tar.xz" for x in ("eighth", "ninth", "tenth", "eleventh", "twelfth", "thirteenth")),
 )
 CODE = print_code(bytes(range(7, 23, 2)) + bytes(range(8)))
 PIECE = 64 * 1024
