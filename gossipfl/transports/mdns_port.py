@@ -5,17 +5,15 @@ and collects the records of a node, which a reflector passes on in several packe
 """
 
 import asyncio
-import ctypes
 import errno
 import ipaddress
 import socket
 import struct
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final, override
 
-import attrs
 import trio
 from zeroconf import (
     DNSAddress,
@@ -29,8 +27,9 @@ from zeroconf import (
     ServiceInfo,
     Zeroconf,
 )
+from zeroconf._engine import AsyncEngine
 
-from gossipfl.common.systems import IS_LINUX
+from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
 from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.transports.discovery import Announcement, Pay, Sighting
 from gossipfl.transports.interfaces import Interface, interfaces, own_addresses, version_of
@@ -47,6 +46,7 @@ from gossipfl.transports.mdns_records import (
     sighting_of,
 )
 
+GROUPS: Final = {4: "224.0.0.251", 6: "ff02::fb"}
 PORT: Final = 5353
 HEADER_BYTES: Final = {4: 28, 6: 48}  # of IP and UDP, by the IP version
 TAKEN: Final = f"UDP port {PORT} is taken by a program that does not share it"
@@ -58,24 +58,26 @@ _INCOMPLETE_MAX: Final = 8
 _REQUEST_MS: Final = 3000
 # Sightings that wait for trio. Further ones are lost, as packets can be.
 _WAITING_MAX: Final = 1024
-_SO_ATTACH_FILTER: Final = 26
-
-
-@attrs.frozen(eq=False)
-class _Descriptor:
-    """Stands for a socket in `withhold`, because asyncio's allow no weak references."""
-
-    fileno: Callable[[], int]
+_HOPS: Final = 255  # RFC 6762, section 11
+# Options of Linux.
+_IP_MULTICAST_ALL: Final = 49
+_SO_BINDTOIFINDEX: Final = 62
 
 
 class _MeteredZeroconf(Zeroconf):
-    """Sends only the packets that `pay` permits, and limits the rate of responses."""
+    """Uses only the given socket, sends only what `pay` permits, and limits its responses."""
 
-    def __init__(self, interface: str | int, pay: Pay) -> None:
+    def __init__(self, sock: socket.socket, pay: Pay) -> None:
+        self._socket = sock
         self._pay = pay
         # For unicast and for multicast, so that a flood of one kind leaves room for the other.
         self._response_due_s = {True: 0.0, False: 0.0}
-        super().__init__([interface], use_asyncio=False)
+        super().__init__([], unicast=True, use_asyncio=False)  # so it opens no socket itself
+
+    @override
+    def start(self) -> None:
+        self.engine = AsyncEngine(self, None, [self._socket])
+        super().start()
 
     @override
     def async_send(
@@ -130,7 +132,7 @@ class MdnsPort(RecordUpdateListener):
         self._found, self.sightings = trio.open_memory_channel[Sighting](_WAITING_MAX)
         self._arrived: list[DNSRecord] = []
         self._requests: dict[str, asyncio.Task[bool]] = {}
-        self._zeroconf = self._open()
+        self._zeroconf = _MeteredZeroconf(_open_socket(interface, version), self._pay_from_thread)
         assert self._zeroconf.loop is not None
         self._call_soon = self._zeroconf.loop.call_soon_threadsafe
         self._zeroconf.add_listener(self, None)
@@ -138,27 +140,6 @@ class MdnsPort(RecordUpdateListener):
             # Not `register_service`, which probes for a name that is random, and announces in
             # a burst that one disturbance of a Wi-Fi can lose.
             self._call_soon(self._zeroconf.registry.async_add, self._service)
-
-    def _open(self) -> Zeroconf:
-        # Several interfaces can have the same link-local IPv6 address.
-        chosen = self.interface.addresses[0] if self.version == 4 else self.interface.index
-        with postponing_forks():
-            try:
-                zeroconf = _MeteredZeroconf(chosen, self._pay_from_thread)
-            except RuntimeError as error:  # the interface has disappeared
-                raise OSError(str(error)) from error
-            sockets = [reader.sock for reader in zeroconf.engine.readers]
-            self._withheld = [withhold(_Descriptor(each.fileno)) for each in sockets]
-        try:
-            if not zeroconf.engine.senders:
-                raise OSError("multicast is not available")
-            if IS_LINUX:
-                for each in sockets:
-                    _confine(each, self.interface.index, self.version)
-        except OSError:
-            zeroconf.close()
-            raise
-        return zeroconf
 
     def announce(self) -> None:
         """Send this node's records, or a probe if it only searches."""
@@ -245,31 +226,53 @@ class MdnsPort(RecordUpdateListener):
             trio.from_thread.run_sync(self._found.send_nowait, sighting, trio_token=self._token)
 
 
-def _confine(sock: socket.socket, index: int, version: int) -> None:
-    """Let a socket on Linux receive only the multicast of one interface and IP version.
+def _open_socket(interface: Interface, version: int) -> socket.socket:
+    """A socket for the multicast of one interface. Raises OSError.
 
-    The library binds to all addresses, so it would also get unicast from anywhere, and the
-    multicast of other interfaces. A filter (classic BPF) needs no privilege, which SO_BINDTODEVICE
-    does before Linux 5.7.
+    A unicast packet reaches only one of the programs that share the port (RFC 6762, section 15.1).
+    The library's sockets would take all of them, because they bind to the interface's address.
+    This one binds to the group's, and so takes none. Other systems than Linux cannot send then.
     """
-    load = 0x20
-    skip_unless_equal = 0x15
-    accept_bytes = 0x06
-    interface_index = -0x1000 + 8  # SKF_AD_OFF + SKF_AD_IFINDEX
-    ip_header = -0x100000  # SKF_NET_OFF
-    # The offset of the destination, and the first four bytes of 224.0.0.251 or ff02::fb.
-    destination, group = {4: (16, 0xE00000FB), 6: (24, 0xFF020000)}[version]
-    program = [
-        struct.pack("HBBi", load, 0, 0, interface_index),
-        struct.pack("HBBI", skip_unless_equal, 0, 3, index),
-        struct.pack("HBBi", load, 0, 0, ip_header + destination),
-        struct.pack("HBBI", skip_unless_equal, 0, 1, group),
-        struct.pack("HBBI", accept_bytes, 0, 0, 0xFFFF),
-        struct.pack("HBBI", accept_bytes, 0, 0, 0),
-    ]
-    code = ctypes.create_string_buffer(b"".join(program))
-    description = struct.pack("HP", len(program), ctypes.addressof(code))
-    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, description)
+    family = socket.AF_INET if version == 4 else socket.AF_INET6
+    with postponing_forks():
+        sock = withhold(socket.socket(family, socket.SOCK_DGRAM))
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if not IS_WINDOWS:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        bound = GROUPS[version] if IS_LINUX else ""
+        if version == 4:
+            _join_ipv4(sock, interface)
+            sock.bind((bound, PORT))
+        else:
+            _join_ipv6(sock, interface)
+            sock.bind((bound, PORT, 0, interface.index))  # and so to the interface
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
+def _join_ipv4(sock: socket.socket, interface: Interface) -> None:
+    host = socket.inet_aton(interface.addresses[0])
+    membership = socket.inet_aton(GROUPS[4]) + host
+    if IS_LINUX:
+        membership += struct.pack("i", interface.index)  # two interfaces can have one address
+        sock.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)  # not the groups of others
+        # New kernels would give a packet to the socket of any interface, because of SO_REUSEPORT.
+        with suppress(OSError):  # old ones do not, and lack this option
+            sock.setsockopt(socket.SOL_SOCKET, _SO_BINDTOIFINDEX, interface.index)
+    sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
+    sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, membership if IS_LINUX else host)
+    sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, _HOPS)
+
+
+def _join_ipv6(sock: socket.socket, interface: Interface) -> None:
+    membership = socket.inet_pton(socket.AF_INET6, GROUPS[6]) + struct.pack("I", interface.index)
+    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, membership)
+    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, interface.index)
+    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _HOPS)
 
 
 def describe(error: OSError) -> str:

@@ -63,6 +63,8 @@ def set_option(self, level, option, value, original=socket.socket.setsockopt):
         raise OSError(errno.ENOPROTOOPT, "Protocol not available")
     if (level, option) == (socket.SOL_SOCKET, socket.SO_BINDTODEVICE):  # for root only until 5.7
         raise OSError(errno.EPERM, "Operation not permitted")
+    if (level, option) == (socket.SOL_SOCKET, 62):  # SO_BINDTOIFINDEX came with 5.0
+        raise OSError(errno.ENOPROTOOPT, "Protocol not available")
     original(self, level, option, value)
 
 def open_port(name, *hosts):
@@ -82,6 +84,80 @@ async def main():
 
 socket.socket.setsockopt = set_option
 trio.run(main)
+"""
+
+# Another program shares the port with one option, and starts before or after the node's socket.
+# Prints how many of 20 unicast packets it gets. Linux chooses a socket by their source ports.
+OTHER_PROGRAM = """
+import socket, sys, trio
+from gossipfl.transports.discovery import Announcement
+from gossipfl.transports.interfaces import interfaces
+from gossipfl.transports.mdns_port import MdnsPort
+
+(interface,) = [each for each in interfaces() if each.name == "eth0"]
+version = int(sys.argv[1])
+host = interface.addresses[0 if version == 4 else -1]
+family, *_, address = socket.getaddrinfo(host, 5353)[0]
+
+async def count(option, is_first):
+    with socket.socket(family, socket.SOCK_DGRAM) as other:
+        other.setsockopt(socket.SOL_SOCKET, option, 1)
+        other.settimeout(10)
+        if is_first:
+            other.bind(("", 5353))
+        port = MdnsPort(interface, version, Announcement(port=1, cluster_tag="ab"), [host])
+        if not is_first:
+            other.bind(("", 5353))
+        for _ in range(20):
+            with socket.socket(family, socket.SOCK_DGRAM) as sender:
+                sender.sendto(b"printer", address)
+        print([other.recv(100) for _ in range(20)].count(b"printer"))
+        await port.close()
+
+for option in (socket.SO_REUSEADDR, socket.SO_REUSEPORT):
+    for is_first in (True, False):
+        trio.run(count, option, is_first)
+"""
+
+# Has a port on each of two interfaces. Prints the interfaces at which 20 nodes of eth0 are seen.
+TWO_INTERFACES = """
+import json, trio
+from gossipfl.transports.discovery import Announcement
+from gossipfl.transports.interfaces import interfaces
+from gossipfl.transports.mdns_port import MdnsPort
+
+async def main():
+    ours = Announcement(port=1, cluster_tag="ab")
+    ports = [MdnsPort(each, 4, ours) for each in interfaces() if each.name in ("eth0", "docker0")]
+    print('"ready"', flush=True)
+    seen = []
+    while len(seen) < 20:
+        await trio.sleep(0.01)
+        for port in ports:
+            while port.sightings.statistics().current_buffer_used:
+                await port.sightings.receive()
+                seen.append(port.interface.name)
+    print(json.dumps(sorted(set(seen))), flush=True)
+    for port in ports:
+        await port.close()
+
+trio.run(main)
+"""
+
+ANNOUNCER = """
+import socket
+from zeroconf import DNSOutgoing
+from gossipfl.transports.discovery import Announcement
+from gossipfl.transports.mdns_records import service_of
+
+for number in range(20):
+    message = DNSOutgoing(0x8400)
+    ours = Announcement(port=1, cluster_tag="ab")
+    service = service_of(ours, ["10.123.0.2"])
+    for record in (service.dns_service(), service.dns_text(), *service.dns_addresses()):
+        message.add_answer_at_time(record, 0)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
+        sender.sendto(message.packets()[0], ("224.0.0.251", 5353))
 """
 
 
@@ -130,10 +206,10 @@ def _wire(switch: str, *hosts: str) -> None:
 
 
 @asynccontextmanager
-async def node_on(host: str) -> AsyncIterator[trio.Process]:
+async def node_on(host: str, program: str = NODE) -> AsyncIterator[trio.Process]:
     """A node that runs until its stdin is closed."""
     process = await trio.lowlevel.open_process(
-        ["ip", "netns", "exec", host, sys.executable, "-c", NODE],
+        ["ip", "netns", "exec", host, sys.executable, "-c", program],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
     )
@@ -215,3 +291,23 @@ async def test_a_resolver_on_another_port_gets_a_unicast_response(hosts: list[st
             command = ["ip", "netns", "exec", hosts[1], sys.executable, "-c", RESOLVER]
             done = await trio.run_process(command, capture_stdout=True)
     assert done.stdout.split() == [b"10.123.0.1", b"5353", b"10.123.0.1"]
+
+
+@pytest.mark.parametrize("version", ["4", "6"])
+async def test_another_program_gets_all_its_unicast_packets(hosts, version) -> None:
+    ip("-n", hosts[0], "link", "set", "lo", "up")
+    with trio.fail_after(120):
+        await confirmed(hosts[0])
+        command = ["ip", "netns", "exec", hosts[0], sys.executable, "-c", OTHER_PROGRAM, version]
+        done = await trio.run_process(command, capture_stdout=True)
+    assert done.stdout.split() == [b"20"] * 4
+
+
+async def test_a_packet_reaches_only_the_port_of_its_interface(hosts) -> None:
+    with trio.fail_after(120):
+        async with node_on(hosts[0], TWO_INTERFACES) as node:
+            assert await read_line(node) == "ready"
+            await trio.run_process(
+                ["ip", "netns", "exec", hosts[1], sys.executable, "-c", ANNOUNCER]
+            )
+            assert await read_line(node) == ["eth0"]
