@@ -82,6 +82,7 @@ def restore(file: Path, passphrase_file: Path | None, state: Path, **flags: Any)
     is_member = admission_in(state) is not None
     if is_member:
         click.echo(_hand_to_node(operator, state))
+    # Named as peers, so that the next command dials them again even if none answers now.
     if catch_up(operator, {**flags, "peer": (*peers, *read_contacts(operator.path))}):
         click.echo("The members have added what was signed since the backup.")
     else:

@@ -15,10 +15,12 @@ from attrs import evolve
 
 from gossipfl import Node
 from gossipfl.cli.support.running import INVITATION_VARIABLE
+from gossipfl.cli.support.watching import watch_state
 from gossipfl.config import NodeConfig
 from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.node.joining.joining import join_cluster, read_join
+from gossipfl.operator.backups.saving import save
 from gossipfl.operator.directory import Operator
 from gossipfl.operator.invitations.book import Book
 from gossipfl.operator.places import find_cluster
@@ -27,6 +29,7 @@ from gossipfl.protocol.invitations.messages import write_knock
 from gossipfl.protocol.invitations.text import MISTYPED, Invitation, write_invitation
 from gossipfl.protocol.security.identity import DeviceKey
 from gossipfl.transports.address import parse_address
+from tests.equipment.mosquitto import free_port
 
 INVITATION = Invitation(bytes(16), bytes(range(16)))
 TEXT = write_invitation(INVITATION)
@@ -196,6 +199,26 @@ def test_status_asks_for_a_backup_and_a_running_node_takes_a_restored_key(rows, 
         restore = ("cluster", "restore", "home.backup", "--passphrase-file", "phrase")
         assert "uses the key from now on" in ok(*restore, "--state", "first")
         assert run(*INVITE)[0] == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("keeps_viewer", [True, False])
+def test_later_commands_reach_the_addresses_of_a_restored_backup(rows, ok, keeps_viewer):
+    create(ok, "home")
+    operator = Operator(find_cluster(None))
+    operator.admit("lost", bytes([9]) * 32, ("peer",))
+    address = f"127.0.0.1:{free_port()}"
+    Path("phrase").write_text("five random words")
+    save(operator, Path("home.backup"), "five random words", [address])
+    ok("cluster", "remove", "home", "--yes")
+    restore = ("cluster", "restore", "home.backup", "--passphrase-file", "phrase")
+    assert "arrives with the first link" in ok(*restore)
+    if not keeps_viewer:
+        shutil.rmtree(watch_state(Operator(find_cluster(None))))
+    with Node(data="rows.csv", state="first", join="first.join", listen=address, mdns=False):
+        # As on another computer, the directory does not know that this node is here.
+        shutil.rmtree(find_cluster(None) / "nodes", ignore_errors=True)
+        assert "The revocation is on first" in ok("cluster", "revoke", "lost")
 
 
 @pytest.mark.long

@@ -21,6 +21,7 @@ from gossipfl.errors import StateError, Untrusted
 from gossipfl.node.settings import given_config
 from gossipfl.operator.beside import local_addresses
 from gossipfl.operator.directory import Operator
+from gossipfl.operator.members.contacts import read_contacts
 from gossipfl.operator.places import cluster_flag
 from gossipfl.runtime.state.home import is_locked
 from gossipfl.runtime.status_socket import ask, read_answer
@@ -142,7 +143,8 @@ def _collect(
 ) -> "list[Receipt]":
     """Through `gossipfl watch` if it runs, and else as a viewer if a member can be found."""
     state = watch_state(operator)
-    is_asked = bool(given_config(None, flags).peer) or _searches(**flags)
+    flags = {**flags, "mdns": bool(flags.get("mdns"))}  # a command uses it only on request
+    is_asked = bool(given_config(None, flags).peer) or flags["mdns"]
     try:
         if is_locked(state):
             return trio.run(await_receipts, _asker(operator), news, awaited, QUIET_S)
@@ -161,18 +163,13 @@ def _collect(
     return receipts
 
 
-def _searches(mdns: bool | None = None, **_: Any) -> bool:
-    """Unlike a node, a command uses mDNS only on request."""
-    return bool(mdns)
-
-
 def _may_remember(operator: Operator) -> bool:
-    """Whether a viewer has run here before, and its addresses are worth a try."""
+    """Whether an earlier viewer or a backup has left addresses that are worth a try."""
     state = watch_state(operator)
     with suppress(OSError):
         if 0 <= time.time() - (state / UNANSWERED).stat().st_mtime < REST_S:
             return sys.stdout.isatty()
-    return (state / "state.db").exists()
+    return (state / "state.db").exists() or bool(read_contacts(operator.path))
 
 
 def _asker(operator: Operator) -> "Callable[[], Awaitable[Receipts]]":
@@ -192,12 +189,9 @@ def _visit(
         visit,  # it takes a second to import
     )
 
-    searches = _searches(**flags)
-    quiet_s = SEARCH_S if searches else QUIET_S
+    quiet_s = SEARCH_S if flags["mdns"] else QUIET_S
     return visit(
-        operator,
-        {**flags, "mdns": searches},
-        lambda _, steering: await_receipts(steering.receipts, news, awaited, quiet_s),
+        operator, flags, lambda _, holder: await_receipts(holder.receipts, news, awaited, quiet_s)
     )
 
 
