@@ -54,6 +54,23 @@ def test_a_running_node_shows_no_secret(start, tmp_path):
     assert " ".join(shown).strip() == " ".join([*command, "--alarm-url", "*" * len(secret)])
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+@pytest.mark.parametrize("environment", [{}, {"LC_CTYPE": "C", "HOME": "/"}])
+def test_secrets_are_hidden_without_an_environment(environment, tmp_path):
+    program = tmp_path / "gossipfl"
+    program.write_text(
+        f"#!{sys.executable}\n"
+        "import os, sys\n"
+        "from gossipfl.cli.support.secret_arguments import protect_arguments\n"
+        "protect_arguments()\n"
+        "print(*(open(f'/proc/self/{x}').read() for x in ('comm', 'cmdline')), sys.argv[-1])\n"
+    )
+    program.chmod(0o700)
+    output = subprocess.check_output([program, "--join", "abc"], env=environment, text=True)
+    shown = output.replace("\0", " ").split()
+    assert shown == ["gossipfl", sys.executable, str(program), "--join", "***", "abc"]
+
+
 def test_a_service_gets_its_secrets_as_arguments_and_passes_them_to_no_child(monkeypatch):
     secrets = ["--alarm-url", "https://a.example/%41 \"b\" $c \\ 'd'\né\udcff"]
     (setting,) = shlex.split(write_variable(secrets))

@@ -11,6 +11,7 @@ from gossipfl.common.systems import IS_WINDOWS
 
 # A service gets its secret arguments in this variable, because all users can read its unit.
 VARIABLE: Final = "GOSSIPFL_SECRET_ARGUMENTS"
+_NAME: Final = "GOSSIPFL_PROCESS_NAME"
 # Arguments are hidden before the slow imports and the parsing, so their text has to decide.
 # These flags take secrets of any form.
 _SECRET_FLAGS: Final = (
@@ -39,6 +40,11 @@ def _show_arguments(shown: Sequence[bytes]) -> None:
 
     interpreter = map(os.fsencode, sys.orig_argv[: -len(shown)])
     name = setproctitle.getthreadtitle()
+    # The library finds the arguments by the first variable of the environment. There can be none,
+    # or Python can have replaced it. The command then starts again, once, with one.
+    if not setproctitle.getproctitle() and _NAME not in os.environ:
+        os.execve(sys.executable, sys.orig_argv, {_NAME: name, **os.environ})
+    name = os.environ.pop(_NAME, name)
     setproctitle.setproctitle(b" ".join([*interpreter, *shown]).decode(errors="replace"))
     setproctitle.setthreadtitle(name)  # the title has replaced it, but `pgrep` looks for it
 

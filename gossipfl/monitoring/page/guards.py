@@ -136,7 +136,7 @@ def make_metrics_token() -> str:
     """Creates this user's token, unless it exists. Raises ConfigError, StateError or OSError."""
     path = expand(METRICS_TOKEN)
     system.make_private_folder(path.parent, parents=True, exist_ok=True)
-    write_private(path, secrets.token_urlsafe().encode(), replace=False)
+    write_private(path, f"gflm1-{secrets.token_urlsafe()}".encode(), replace=False)  # for `scan`
     return read_password(path)
 
 

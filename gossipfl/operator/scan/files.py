@@ -25,6 +25,7 @@ from gossipfl.errors import DataError
 from gossipfl.operator.scan import patterns
 from gossipfl.operator.scan.patterns import LENGTH_MAX, Secret, find_secrets, looks_random, secret
 from gossipfl.protocol.security.marks import SECRET_BYTES
+from gossipfl.runtime.state.settings_file import SECRETS
 
 PIECE_BYTES: Final = 4 * 1024 * 1024
 # Unpacked bytes of one archive. More is an error, because a small archive can contain petabytes.
@@ -36,6 +37,8 @@ PREFIX_MAX: Final = 256 * 1024**2
 FINDINGS_MAX: Final = 100
 # Keys of gossipfl 0.1.0 have no mark.
 _KEY_NAMES: Final = {f"{kind}.key": f"{kind} key" for kind in ("device", "authority", "cluster")}
+# Files that are secret whatever they contain. Older tokens have no mark either.
+_SECRET_NAMES: Final = {"metrics-token": "metrics token", SECRETS: "secret options"}
 _SETTINGS: Final = frozenset({
     ".cfg", ".conf", ".env", ".ini", ".json", ".nmconnection", ".properties", ".toml", ".yaml",
     ".yml",
@@ -219,8 +222,8 @@ def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Findi
         places = patterns.key_places(piece)[: budget.places_left] if budget.places_left else []
         budget.places_left -= len(places)
         secrets = list(find_secrets(piece, places, is_settings=is_settings))
-        if not start and is_last:
-            secrets += _old_key(base, piece, secrets)
+        if not start and is_last and not secrets:
+            secrets = _by_name(base, piece)
         for each in sorted(secrets, key=lambda each: each.offset):
             if begin <= each.offset < end:
                 line = lines + piece.count(b"\n", 0, each.offset) + 1
@@ -239,8 +242,7 @@ def _scan_content(name: str, file: IO[bytes], budget: _Budget) -> Iterator[Findi
         kept = piece[-keep:]
 
 
-def _old_key(name: str, content: bytes, found: Sequence[Secret]) -> list[Secret]:
-    what = _KEY_NAMES.get(name)
-    if found or what is None or len(content) != SECRET_BYTES or not looks_random(content):
-        return []
-    return [secret(0, what)]
+def _by_name(name: str, content: bytes) -> list[Secret]:
+    if name in _KEY_NAMES and len(content) == SECRET_BYTES and looks_random(content):
+        return [secret(0, _KEY_NAMES[name])]
+    return [secret(0, _SECRET_NAMES[name])] if name in _SECRET_NAMES and content else []

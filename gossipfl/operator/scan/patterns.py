@@ -47,6 +47,7 @@ _REMEDIES: Final = {
     "cluster key": "keep it with the operator only; if others had access, create a new cluster",
     "join file": "delete it; the device needs it only once",
     "invitation": "remove it; if it is open, run `gossipfl cluster invite --withdraw NUMBER`",
+    "metrics token": "remove it; if others had access, delete ~/.gossipfl/metrics-token",
     "transfer file": "delete it once the other gateway has imported it",
     "enrolment code": "remove it; if others had access, run `gossipfl gateway enrol` again",
     "keys of a microcontroller": "delete this state; if others had access, run `gossipfl gateway "
@@ -79,6 +80,8 @@ _PEM: Final = re.compile(
 _TOKENS: Final = {
     # These digits hold the whole secret, whatever follows them.
     "invitation": re.compile(rb"gfli1-[a-z2-7]{52}"),
+    "metrics token": re.compile(rb"gflm1-[\w-]{43}"),
+    "secret options": re.compile(rb'GOSSIPFL_SECRET_ARGUMENTS="[\w%/-]'),  # of a service
     "access key of AWS": re.compile(rb"AKIA(?<![A-Z0-9]AKIA)[A-Z2-7]{16}(?![A-Z0-9])"),
     "token of GitHub": re.compile(rb"gh[opsu]_[A-Za-z0-9]{36}|github_pat_\w{60}"),
     "token of GitLab": re.compile(rb"glpat-[\w-]{20}"),

@@ -12,7 +12,10 @@ import pytest
 from click.testing import CliRunner
 
 from gossipfl.cli.main import gossipfl
+from gossipfl.cli.support.secret_arguments import write_variable
 from gossipfl.errors import DataError
+from gossipfl.node.saved_settings.reading import SavedSettings
+from gossipfl.node.saved_settings.writing import write_saved
 from gossipfl.operator.scan import files
 from gossipfl.operator.scan.files import Finding, Unreadable, scan
 from gossipfl.protocol.devices.keyring import keyring_of
@@ -59,6 +62,30 @@ def test_what_the_first_release_stored_is_found_by_names_and_formats(tmp_path):
     assert {str(path.relative_to(folder)) for path in keys | joins} <= secrets.keys()
     assert secrets["clusters/home/authority.key"] == "authority key"
     assert secrets["lamp.flash"] == "keys of a microcontroller"
+
+
+def test_the_metrics_token_is_found_under_any_name_and_in_images(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    CliRunner().invoke(gossipfl, ["service", "monitoring", str(tmp_path / "monitoring")])
+    assert found(tmp_path) == [("line 1", "metrics token")] * 2
+    token = (tmp_path / "monitoring/metrics-token").read_bytes()
+    image = write(tmp_path / "disk.img", bytes(700) + token + bytes(700))
+    assert found(image) == [("offset 0x2bc", "metrics token")]
+
+
+def test_a_metrics_token_without_a_mark_is_found_by_its_name(tmp_path):
+    assert found(write(tmp_path / "metrics-token", "Ab-" * 14)) == [("line 1", "metrics token")]
+    assert found(write(tmp_path / "metrics-token", "")) == []
+
+
+def test_the_secret_options_of_a_node_and_of_a_service_are_found(tmp_path):
+    address = "https://ntfy.sh/q7c1"
+    write_saved(tmp_path, SavedSettings(values={"alarm_url": [address]}, secrets=("alarm_url",)))
+    write(tmp_path / "gossipfl-node.secrets", write_variable(["--alarm-url", address]))
+    assert {Path(each.file).name: each.what for each in scan([tmp_path])} == {
+        "saved.secrets": "secret options",
+        "gossipfl-node.secrets": "secret options",
+    }
 
 
 def test_a_marked_key_is_found_under_any_name_and_in_images(tmp_path):
