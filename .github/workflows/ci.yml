@@ -22,7 +22,7 @@ jobs:
       image: python:3.14-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -38,7 +38,7 @@ jobs:
       image: python:3.14-bookworm
       options: --init --shm-size 1g --privileged  # for emulated devices and their networks
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # for the code of earlier releases
           persist-credentials: false
@@ -55,10 +55,10 @@ jobs:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: python -m pip install --constraint constraints.txt --editable . pytest pytest-timeout pytest-trio

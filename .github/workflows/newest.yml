@@ -18,7 +18,7 @@ jobs:
       image: python:3.14-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -36,7 +36,7 @@ jobs:
       image: python:3.14-bookworm
       options: --init --shm-size 1g --privileged  # for emulated devices and their networks
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # for the code of earlier releases
           persist-credentials: false
