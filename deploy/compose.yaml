@@ -40,7 +40,7 @@ services:
     <<: *gossipfl
     entrypoint: [sleep, infinity]
     init: true  # so that it ends when it is told to
-    ports: ["127.0.0.1:9090:9090"]  # of Prometheus
+    ports: ["127.0.0.1:9090:9090"]  # of Prometheus, which has no login
 
   # Knows all devices of the cluster. Its page answers on loopback only.
   watch:
@@ -69,7 +69,7 @@ services:
     volumes: ["watch:/state", "monitoring:/monitoring"]
 
   prometheus:
-    image: docker.io/prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.16.0
     restart: unless-stopped
     network_mode: service:network
     depends_on:
@@ -82,7 +82,7 @@ services:
 
   # http://localhost:3000, user and password: admin
   grafana:
-    image: docker.io/grafana/grafana:12.1.0
+    image: docker.io/grafana/grafana:13.3.2
     restart: unless-stopped
     ports: ["127.0.0.1:3000:3000"]
     volumes:

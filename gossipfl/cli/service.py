@@ -3,6 +3,7 @@
 import getpass
 import json
 import os
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -414,6 +415,9 @@ def monitoring(folder: Path) -> None:
             click.echo(f"Wrote {path}")
     except OSError as error:
         raise ConfigError(f"cannot write to {error.filename or folder}: {error.strerror}") from None
+    settings = shlex.quote(str(folder / "prometheus.yml"))
+    click.echo("Keep Prometheus and Grafana (http_addr) on loopback, or the network can read them:")
+    click.echo(f"      prometheus --config.file {settings} --web.listen-address=127.0.0.1:9090")
 
 
 def _load_gateway(path: Path | None, flags: dict[str, Any]) -> NodeConfig:

@@ -215,6 +215,14 @@ def test_files_for_prometheus_and_grafana_are_written_once(ok, refused, tmp_path
     assert (tmp_path / "a/b/alerts.yml").read_text() == "mine"
 
 
+def test_the_advised_prometheus_listens_only_on_loopback(ok):
+    guide = (Path(__file__).parents[2] / "docs/guides/page.md").read_text().replace("\\\n", "")
+    for text in guide, ok("service", "monitoring", "monitoring"):
+        (command,) = (x.split() for x in text.splitlines() if x.strip().startswith("prometheus "))
+        assert command[1:3] == ["--config.file", "monitoring/prometheus.yml"]
+        assert command[3:] == ["--web.listen-address=127.0.0.1:9090"]
+
+
 def test_words_reach_the_program_as_they_are():
     assert quoted("--data") == "--data"
     assert quoted("") == '""'

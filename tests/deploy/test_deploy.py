@@ -60,6 +60,13 @@ def test_one_service_builds_the_image_and_none_pulls_it():
     assert {service["pull_policy"] for service in own} == {"never"}
 
 
+def test_only_the_seed_is_published_to_the_network():
+    services = read(DEPLOY / "compose.yaml")["services"].values()
+    ports = [port for service in services for port in service.get("ports", ())]
+    assert [port for port in ports if not port.startswith("127.0.0.1:")] == ["7411:7411"]
+    assert "host" not in [service.get("network_mode") for service in services]
+
+
 def test_prometheus_reaches_the_page_of_all_devices_and_grafana_reaches_prometheus():
     """Prometheus and the viewer use the network of a service that never restarts by itself."""
     services = read(DEPLOY / "compose.yaml")["services"]
