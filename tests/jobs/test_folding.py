@@ -9,7 +9,8 @@ from attrs import evolve
 import gossipfl
 from gossipfl.answers.measured.experience import Experience
 from gossipfl.exports.model_files import decode_trained
-from gossipfl.jobs.answering.quick.folding import Folding
+from gossipfl.jobs.answering.quick.folding import Folding, resolutions_of
+from gossipfl.jobs.answering.quick.keeper import ModelOutputs
 from gossipfl.jobs.answering.snapshot import Snapshot
 from gossipfl.kernels import engine
 from gossipfl.learning.quick.correction import UNBOUNDED, Correction, Curve, Curves
@@ -96,3 +97,45 @@ def test_a_model_file_keeps_what_lasts_of_its_correction(tmp_path, hidden, share
     row = np.float32([[1.5, 1]])
     added = [(x.outputs(row) - model.outputs(row)).item() for x in (corrected, corrected.faded())]
     assert added == pytest.approx([2, 2 * share], abs=1e-3)
+
+
+@pytest.fixture
+def greenhouse(tmp_path):
+    """A model whose heater has run at up to 40."""
+    rng = np.random.default_rng(0)
+    lines = (f"{x:.2f},{z:.1f},{x + z / 10:.2f}\n" for x, z in rng.uniform(0, (10, 40), (100, 2)))
+    (tmp_path / "air.csv").write_text("sun,heater,air\n" + "".join(lines))
+    gossipfl.train(tmp_path / "air.csv", target="air", linear=True).save(tmp_path / "m")
+    return decode_trained((tmp_path / "m").read_bytes())
+
+
+def corrected_by_a_cooling_heater(model, span, resolutions):
+    """The last 20 lessons are 2 degrees warmer. Returns all readings and the corrected model."""
+    rng = np.random.default_rng(1)
+    steps = np.arange(100.0)
+    readings = np.c_[rng.uniform(0, 10, 100), span * np.exp(-steps / 20)].astype(np.float32)
+    targets = model.outputs(readings) + 2 * (steps[:, None] >= 80) + rng.normal(0, 0.1, (100, 1))
+    layer = QuickLayer(ModelOutputs(model), has_classes=False, resolutions=resolutions)
+    layer.learn(Lessons.of(steps, readings, targets))
+    return readings, Folding(model).corrected(layer.outlook.correction(0))
+
+
+@pytest.mark.parametrize("span", 10.0 ** np.arange(1, -16, -2))
+def test_a_column_of_any_span_leaves_the_correction_right_near_it_and_far_from_it(greenhouse, span):
+    readings, folded = corrected_by_a_cooling_heater(greenhouse, span, resolutions_of(greenhouse))
+    near = readings[-10:]
+    assert folded.outputs(near) - greenhouse.outputs(near) == pytest.approx(2, abs=0.4)
+    far = np.float32([[5, heater] for heater in range(20, 60)])
+    changes = folded.outputs(far) - greenhouse.outputs(far)
+    assert np.ptp(changes) < 0.01
+    assert np.abs(changes).max() < 4
+
+
+@pytest.mark.parametrize("span", [1e-3, 1e-5, 1e-9])
+def test_a_stored_correction_with_close_knots_gives_no_absurd_answer(greenhouse, span):
+    # Readings near the mean keep their small differences at the model's scale.
+    scale = evolve(greenhouse.scale, mean=greenhouse.scale.mean * np.float32([1, 0]))
+    model = evolve(greenhouse, scale=scale)
+    _, folded = corrected_by_a_cooling_heater(model, span, resolutions=0.0)
+    far = np.float32([[5, heater] for heater in range(20, 60)])
+    assert np.ptp(folded.outputs(far) - model.outputs(far)) < 0.1

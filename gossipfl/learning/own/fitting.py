@@ -397,8 +397,7 @@ class _Fit:
 
 def _wanted(rows: ModelRows) -> Float64Array:
     """f64[n, outputs]: the values, or the votes for the right answers."""
-    spec = rows.spec
-    if spec.loss == "cross-entropy":
-        return np.where(rows.targets[:, :1] == np.arange(spec.outputs), VOTE, 0.0)
-    targets = rows.targets.astype(np.float64)
-    return targets if spec.loss in VALUE_LOSSES else VOTE * (2 * targets - 1)
+    targets = rows.wanted()
+    if rows.spec.loss == "cross-entropy":
+        return VOTE * targets
+    return targets if rows.spec.loss in VALUE_LOSSES else VOTE * (2 * targets - 1)

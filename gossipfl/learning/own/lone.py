@@ -12,7 +12,8 @@ from typing import Final, Self, cast
 import attrs
 import numpy as np
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Vector
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask, Vector
+from gossipfl.learning.explained import explained_shares
 from gossipfl.learning.models.sequential import VALUE_LOSSES, Sequential, perceptron
 from gossipfl.learning.own.history import PARTS, History
 from gossipfl.learning.own.networks import PATIENCE, train_network
@@ -40,6 +41,12 @@ RESIDUAL_SHARE: Final = 0.5
 # least that is assumed outside of tables, where a pixel that is seldom lit must not become large.
 CONSTANT: Final = 1e-4
 DEVIATION_MIN: Final = 0.1
+# A column with a smaller deviation is used only if it explains the targets. Otherwise its magnified
+# noise gets a weight, which decides every answer once the column moves as on other devices.
+NARROW: Final = 0.03
+# That takes this share of their variance, times the rows. Chance gives about 5, and once in a
+# thousand columns this much.
+EXPLAINED_ROWS: Final = 20.0
 # Of a translation, for each row. With less, a piece that few rows touch spoils answers beyond them.
 PIECES_PENALTY: Final = 1e-3
 LINEAR_PENALTY: Final = 1e-5
@@ -101,6 +108,16 @@ def _less(line: Term, rows: ModelRows) -> ModelRows:
     return attrs.evolve(rows, targets=errors.astype(np.float32))
 
 
+def _explains_targets(rows: ModelRows, columns: IndexArray) -> Mask:
+    """For each of these inputs, whether it tells more about the targets than chance would."""
+    readings = rows.features[:, columns].astype(np.float64)
+    order = readings.argsort(0)
+    ascending = np.take_along_axis(readings, order, 0)
+    # Each output is judged alone, because a rare class adds little to the variance of all.
+    shares = [explained_shares(ascending, order, x[:, None]) for x in rows.wanted().T]
+    return np.asarray(np.max(shares, axis=0) * len(rows) > EXPLAINED_ROWS)
+
+
 def translate_inputs(term: Term, inputs: Float32Array, rows: ModelRows, recipe: Recipe) -> Term:
     """A term that answers these rows as `term` answers their other encoding f32[n, k].
 
@@ -147,6 +164,9 @@ class Frame:
         factors = 1 / np.maximum(spread, CONSTANT if recipe.pieces else DEVIATION_MIN)
         factors[recipe.readings(spec.inputs) :] = PIECES_FACTOR / recipe.size
         factors[spread < CONSTANT] = 0  # no row would correct their random weights
+        narrow = np.flatnonzero(spread[: recipe.readings(spec.inputs)] < NARROW * recipe.size)
+        if recipe.pieces and len(narrow):
+            factors[narrow] *= _explains_targets(rows, narrow)
         levels = np.zeros(spec.outputs)
         deviations = np.ones(spec.outputs)
         if spec.loss in VALUE_LOSSES:

@@ -166,6 +166,7 @@ class Candidates:
         stored: tuple[Float32Array, Float64Array] | None = None,
         has_filters: bool = True,
         clocks: tuple[int, ...] = (),
+        resolutions: Float64Array | float = 0.0,
     ) -> None:
         """These rows only give knots and sizes.  errors: from before each row was learnt.
 
@@ -174,7 +175,7 @@ class Candidates:
         outputs = targets.shape[1]
         has_classes = stored is not None
         if stored is not None:
-            self.grid = Grid.measure(readings, targets, errors, clocks)
+            self.grid = Grid.measure(readings, targets, errors, clocks, resolutions)
             self._changes = [Changes.of_classes(self.grid, *stored)]
             usual = _limited(errors, 1 + len(targets) // TYPO_ROWS)
             peaks = LOGIT_STEP * np.maximum(np.abs(usual).max(0), SLIPS)
@@ -182,7 +183,9 @@ class Candidates:
             deviations = _deviations(targets)
             remaining = _limited(targets - answers, 1)
             values = _limited(targets, 1 + len(targets) // TYPO_ROWS)
-            self.grid = Grid.measure(readings, values / deviations, remaining / deviations, clocks)
+            self.grid = Grid.measure(
+                readings, values / deviations, remaining / deviations, clocks, resolutions
+            )
             least_noises = coarseness(targets).tolist()
             lanes = zip(answers.T, errors.T, deviations.tolist(), least_noises, strict=True)
             self._changes = [Changes.of_value(self.grid, *lane) for lane in lanes]

@@ -9,6 +9,7 @@ from attrs import frozen
 from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray, Mask
 from gossipfl.data.transforms.outliers import extent_of
 from gossipfl.kernels import engine
+from gossipfl.learning.explained import explained_shares
 from gossipfl.learning.quick.clocks import PHASE_KNOTS, with_phases
 
 COLUMNS: Final = 8
@@ -26,8 +27,6 @@ MARGIN_ROWS: Final = 64
 REACH: Final = 3.0
 # The least distance of two knots, as a share of the span. A steeper ramp would round badly.
 GAP_MIN: Final = 1e-3
-# A column's relevance is what the means of this many groups of its rows explain.
-GROUPS: Final = 6
 
 
 @frozen(eq=False, slots=False, getstate_setstate=True)
@@ -36,12 +35,14 @@ class Grid:
 
     columns: i64[c], places in a row.  knots: of each column, f64[1 to KNOTS], ascending.
     relevance: f64[c], with a sum of 1.  clocks: the places of all sines, see clocks.py.
+    resolutions: f64[c]. Readings that differ by no more than that count as equal.
     """
 
     columns: IndexArray
     knots: tuple[Float64Array, ...]
     relevance: Float64Array
     clocks: tuple[int, ...]
+    resolutions: Float64Array
 
     @classmethod
     def measure(
@@ -50,23 +51,26 @@ class Grid:
         targets: Float64Array,
         errors: Float64Array,
         clocks: tuple[int, ...] = (),
+        resolutions: Float64Array | float = 0.0,
     ) -> Self:
         """For the columns of f32[n, width] that tell most about these two f64[n, outputs]."""
         readings = with_phases(readings, clocks)
         order = np.argsort(readings, axis=0, kind="stable")
         ascending = np.take_along_axis(readings, order, 0).astype(np.float64)
-        varies = ascending[0] < ascending[-1]
-        of_errors = _explained(ascending, order, errors)
-        relevance = 0.5 / len(readings) + _explained(ascending, order, targets) + of_errors
+        resolutions = np.broadcast_to(resolutions, readings.shape[1])
+        varies = ascending[-1] - ascending[0] > resolutions
+        of_errors = explained_shares(ascending, order, errors)
+        relevance = 0.5 / len(readings) + explained_shares(ascending, order, targets) + of_errors
         relevance = relevance * varies + 1e-12
-        ranking = of_errors + varies
+        ranking = (1 + of_errors) * varies
         ranking[np.argsort(-relevance, kind="stable")[: COLUMNS - COLUMNS_FOR_ERRORS]] = np.inf
         columns = np.sort(np.argsort(-ranking, kind="stable")[:COLUMNS])
         knots = tuple(
-            PHASE_KNOTS if column in clocks else _knots_of(ascending[:, column])
-            for column in columns
+            PHASE_KNOTS if x in clocks else _knots_of(ascending[:, x], resolutions[x])
+            for x in columns
         )
-        return cls(columns, knots, relevance[columns] / relevance[columns].sum(), clocks)
+        shares = relevance[columns] / relevance[columns].sum()
+        return cls(columns, knots, shares, clocks, resolutions[columns])
 
     @cached_property
     def counts(self) -> IndexArray:
@@ -97,7 +101,8 @@ class Grid:
     def covers(self, readings: Float32Array) -> bool:
         """Whether none of f32[n, width] lies beyond the outer knots."""
         own = with_phases(readings, self.clocks)[:, self.columns]
-        return bool(((self._ends[0] <= own) & (own <= self._ends[-1])).all())
+        beyond = np.maximum(self._ends[0] - own, own - self._ends[-1])
+        return bool((beyond <= self.resolutions).all())
 
     def extent(self, readings: Float32Array) -> Float64Array:
         """f64[2, width]: the ends of the sound ones of f32[n, width], or NaN for other columns."""
@@ -113,34 +118,22 @@ class Grid:
         return np.array([knots.take([0, 1, -2, -1], mode="wrap") for knots in self.knots]).T
 
 
-def _explained(ascending: Float64Array, order: IndexArray, values: Float64Array) -> Float64Array:
-    """f64[width]: the share of the values' variance. Equal readings are in one group."""
-    count, width = ascending.shape
-    numbers = np.arange(count)[:, None]
-    is_new = np.diff(ascending, axis=0, prepend=-np.inf) > 0
-    ranks = np.maximum.accumulate(numbers * is_new)
-    groups = (-(-ranks * GROUPS // count) + (GROUPS + 1) * np.arange(width)).ravel()
-    size = (GROUPS + 1) * width
-    centred = values - values.mean(0)
-    squares = sum(np.square(np.bincount(groups, x[order].ravel(), size)) for x in centred.T)
-    of_groups = squares / (np.bincount(groups, minlength=size) + 1)
-    explained: Float64Array = of_groups.reshape(width, -1).sum(1) / (
-        np.square(centred).sum() + 1e-300
-    )
-    return explained
-
-
-def _knots_of(ascending: Float64Array) -> Float64Array:
+def _knots_of(ascending: Float64Array, resolution: float) -> Float64Array:
     """Each reading if there are few different ones, or else quantiles."""
     low, high = ascending[[len(ascending) // 10, -1 - len(ascending) // 10]]
-    if low < high:
+    if high - low > resolution:
         ascending = ascending.clip(low - REACH * (high - low), high + REACH * (high - low))
     span = ascending[-1] - ascending[0]
-    if not span:
+    if span <= resolution:
         return ascending[:1]
-    knots = ascending[np.diff(ascending, prepend=-np.inf) > 0]
-    if len(knots) > max(QUANTILES, min(KNOTS - 2, len(ascending) // 2)):
-        knots = ascending[np.arange(QUANTILES) * (len(ascending) - 1) // (QUANTILES - 1)]
-    knots = knots[np.diff(knots, prepend=-np.inf) > GAP_MIN * span]
+    readings = ascending[np.diff(ascending, prepend=-np.inf) > 0]
+    if len(readings) > max(QUANTILES, min(KNOTS - 2, len(ascending) // 2)):
+        readings = ascending[np.arange(QUANTILES) * (len(ascending) - 1) // (QUANTILES - 1)]
+    gap = max(GAP_MIN * span, resolution)
+    knots = [readings[0]]
+    for reading in readings.tolist():
+        if reading - knots[-1] > gap:
+            knots.append(reading)
     margin = span * min(1, MARGIN * max(1, MARGIN_ROWS / len(ascending)))
-    return np.concatenate([knots[:1] - margin, knots, knots[-1:] + margin])
+    margin = max(margin, gap)
+    return np.array([knots[0] - margin, *knots, knots[-1] + margin])

@@ -60,6 +60,12 @@ class ModelRows:
         errors = outputs.astype(np.float64) - self.targets
         return float(value_losses(self.spec.loss, errors).sum()) / errors.size
 
+    def wanted(self) -> NDArray[np.float64]:
+        """f64[n, outputs]: the targets, with a column of 0 and 1 for each class."""
+        if self.spec.loss == "cross-entropy":
+            return np.asarray(self.targets[:, :1] == np.arange(self.spec.outputs), np.float64)
+        return self.targets.astype(np.float64)
+
     def class_counts(self) -> NDArray[np.float64]:
         """Number of rows of each class, f64[classes], or the sum of their weights."""
         weights = self.targets[:, 1] if self.weighted else None

@@ -237,3 +237,30 @@ def test_lessons_that_agree_are_no_outliers_unless_later_ones_contradict_them(st
         rows.features, rows.targets, nothing, np.ones(600), np.zeros(600, bool), has_habits=True
     )
     assert weights[changed[:-2]] == pytest.approx(weight, abs=0.1)
+
+
+def narrowed(rows: ModelRows, column: int, span: float) -> ModelRows:
+    features = rows.features.copy()
+    features[:, column] = 1.5 + span * features[:, column]
+    return table(attrs.evolve(rows, features=features))
+
+
+def sides(count: int, seed: int) -> ModelRows:
+    """The first input decides the class, and the last one is noise."""
+    rows = devices.values(count, seed, lambda x: x[:, 0], 0.3, devices.model(2, "cross-entropy"))
+    return attrs.evolve(rows, targets=(rows.targets > 0).astype("f4"))
+
+
+@pytest.mark.parametrize("span", [2e-2, 1e-3, 2e-4, 1e-6])
+def test_noise_that_hardly_moves_decides_no_class_once_it_moves_as_on_other_devices(span):
+    shared = learnt(table(sides(2000, 0)))
+    for seed in 1, 2, 3:
+        own = own_model(narrowed(sides(200, seed), -1, span), shared, has_company=False)
+        assert judged(own, table(sides(500, 9))).accuracy > 0.8
+
+
+@pytest.mark.parametrize("span", [2e-2, 1e-3])
+def test_a_column_that_hardly_moves_still_decides_the_classes_that_follow_it(span):
+    rows = narrowed(sides(60, 1), 0, span)
+    own = own_model(rows, np.zeros_like(rows.spec.initial(0)), has_company=False)
+    assert judged(own, narrowed(sides(500, 9), 0, span)).accuracy > 0.8

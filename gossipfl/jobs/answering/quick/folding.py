@@ -23,6 +23,22 @@ from gossipfl.learning.quick.grid import KNOTS
 WIDTH_STEP: Final = 32
 # A head below this share of the target's deviation is a rounding error, as for a law without noise.
 SILENT: Final = 1e-12
+# The least distance of two knots, in deviations of the model's input. The units of a steeper ramp
+# have such large weights that they do not cancel in float32, once a reading lies far beyond them.
+RESOLUTION: Final = 2.0**-12
+# A stored correction can have closer knots, as can one from before a change of the scale. So knots
+# are rounded to this step, and those that meet form no ramp.
+KNOT_STEP: Final = RESOLUTION / 16
+
+
+def resolutions_of(model: TrainedModel) -> Float64Array:
+    """f64[inputs]: the least distance of knots that this model can hold, in each input's unit."""
+    schema = model.manifest.schema
+    deviations = np.array([deviation for _, deviation in schema.input_scale] or [1.0])
+    if model.scale is not None:
+        inverses = model.scale.inverse_deviation.astype(np.float64)
+        deviations = 1 / np.where(inverses > 0, inverses, 1)
+    return RESOLUTION * np.resize(deviations, schema.inputs)
 
 
 class Folding:
@@ -157,8 +173,10 @@ class Folding:
         readings = np.zeros((KNOTS, self._width), np.float32)
         readings[:, curves.columns] = curves.knots.T
         if model.scale is None:
-            return np.ascontiguousarray(transform(model.manifest.input_basis(), readings, None))
-        return apply(model.scale, readings)
+            knots = transform(model.manifest.input_basis(), readings, None)
+        else:
+            knots = apply(model.scale, readings)
+        return np.ascontiguousarray(np.rint(knots / KNOT_STEP) * KNOT_STEP, np.float32)
 
 
 def _widened(experience: Experience, correction: Correction) -> Experience:

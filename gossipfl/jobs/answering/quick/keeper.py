@@ -20,6 +20,7 @@ from gossipfl.data.dataset import Dataset, are_lessons, moments_of_rows
 from gossipfl.data.quality.copies import find_copies
 from gossipfl.jobs.answering.late_labels import LateLabels
 from gossipfl.jobs.answering.quick.age import NO_ARRIVAL, Arrival, age_of
+from gossipfl.jobs.answering.quick.folding import resolutions_of
 from gossipfl.jobs.answering.quick.rows import NewestRows
 from gossipfl.jobs.context import JobContext
 from gossipfl.jobs.training.training_data import TrainingData
@@ -306,14 +307,17 @@ class _Feed:
         without: Dataset | None,
     ) -> None:
         self.layer = QuickLayer(
-            ModelOutputs(model), has_classes=self._has_classes, clocks=self._clocks
+            ModelOutputs(model),
+            has_classes=self._has_classes,
+            clocks=self._clocks,
+            resolutions=resolutions_of(model),
         )
         if lessons is not None:
             self.layer.restart(lessons, first, self.rows.read_stored(without))
 
     def follow(self, model: TrainedModel) -> None:
         assert self.layer is not None
-        self.layer.follow(ModelOutputs(model))
+        self.layer.follow(ModelOutputs(model), resolutions_of(model))
 
     def learn(self, machine: str, rows: Dataset) -> None:
         layer = self.layer
