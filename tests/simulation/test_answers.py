@@ -298,3 +298,37 @@ async def test_a_node_and_its_twin_both_follow_a_step_down_to_the_noise(autojump
         newest = machine.agent.context.progress.answers.take(slice(-100, None))
         for outputs in (newest.together, newest.alone):
             assert np.square(outputs - newest.targets).mean() ** 0.5 == pytest.approx(1, abs=0.35)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_the_rows_that_first_teach_a_class_do_not_count_against_it(
+    autojump_clock, cluster, restarts
+):
+    rng = np.random.default_rng(0)
+    means = {"closed": (3, 100), "open": (7, 100), "iced": (5, 160)}
+
+    def write(path, *states):
+        rows = [(*rng.normal(means[state], (0.5, 8)).round(2), state) for state in states]
+        path.write_text("air,power,state\n" + "".join(f"{a},{b},{c}\n" for a, b, c in rows))
+        os.utime(path, (1e9 + len(rows),) * 2)
+
+    days = cluster.folder / "days"
+    days.mkdir()
+    write(days / "1.csv", *["closed", "open"] * 100, *["iced"] * 3)
+    means["iced"] = 5, 40  # unlike the earlier cases
+    options = {"target": "state", "interval_s": None}
+    machine = cluster.found_by("room", data=str(days), **options)
+    async with cluster.open():
+        await until(lambda: machine.status()["rounds"] > 40, within_s=2000, every_s=2)
+        if restarts:
+            await cluster.stop(machine)
+        write(days / "2.csv", *["iced"] * 200)
+        if restarts:
+            cluster.start(machine)
+        await trio.sleep(600)
+        status = machine.status()
+    assert status["readings"] == 403
+    right, count = status["recognised"]["iced"]
+    assert right > 0.8 * count
+    assert status["accuracy"] > 0.9
+    assert not machine.found("error.grown")

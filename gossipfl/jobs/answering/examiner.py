@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Final
 
 import attrs
@@ -9,7 +10,7 @@ import numpy as np
 
 from gossipfl.answers.assessing.measuring import within_limits
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float32Array, Vector
+from gossipfl.common.arrays import Float32Array, Mask, Vector
 from gossipfl.data.dataset import Dataset, is_time, moments_of_rows
 from gossipfl.data.sampling.block import is_newest_block
 from gossipfl.data.schema import Schema
@@ -28,7 +29,7 @@ from gossipfl.learning.evaluation import with_errors
 from gossipfl.learning.learner import Evaluation
 from gossipfl.learning.own.training import FIRST_ROUND, Moment, OwnTraining
 from gossipfl.learning.own.weights import Kind, Weights
-from gossipfl.learning.quality import Basis
+from gossipfl.learning.quality import ROWS_MIN, Basis
 from gossipfl.learning.rehearsal.claims import Claim
 from gossipfl.learning.trainer import execution
 from gossipfl.learning.trainer.model_rows import ModelRows
@@ -152,11 +153,31 @@ class RowExaminer:
         twin = fitted.twin
         alone = np.full_like(together, np.nan) if twin is None else twin.outputs(rows)
         answers = self._limited(together, scorer.in_unit(alone))
-        self._record.add(moments_of_rows(raw), targets, *answers, count, is_lone=fitted.is_lone)
+        new = moments_of_rows(raw), targets, *answers
+        is_untaught = self._find_untaught(raw, together)
+        self._record.add(*new, count, is_lone=fitted.is_lone, is_left_out=is_untaught)
         if fitted.ensemble is not None:
             self._record.weigh(own.weights, targets, fitted.ensemble.outputs(rows))
         if twin is not None:
             self._record.weigh(own.twin_weights, targets, twin.candidate_outputs(rows))
+
+    def _find_untaught(self, new: Dataset, outputs: Float32Array) -> Mask:
+        """The rows of each class that the device has hardly had, if most of them are missed.
+
+        The node learns the class from these very rows, so they say nothing about its later answers.
+        """
+        if self._record.scorer.spec.loss != "cross-entropy":
+            return np.zeros(len(new), np.bool_)
+        count = partial(np.bincount, minlength=outputs.shape[1])
+        added = count(new.targets)
+        is_untaught = 2 * count(new.targets[outputs.argmax(1) != new.targets]) > added
+        if is_untaught.any():
+            first = moments_of_rows(new).min()
+            kept = self._inputs.kept_once()
+            earlier = sum(count(rows.targets[moments_of_rows(rows) < first]) for rows in kept)
+            # Single further cases of a rare class count, or only its hits would remain.
+            is_untaught &= earlier < np.minimum(added, ROWS_MIN)
+        return is_untaught[new.targets.astype(np.int64)]
 
     def _limited(
         self, together: Float32Array, alone: Float32Array

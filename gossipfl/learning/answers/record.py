@@ -157,14 +157,18 @@ class Record:
         count: int,
         *,
         is_lone: bool = False,
+        is_left_out: Mask | bool = False,
     ) -> None:
-        """Add answers; see `Answers`.  count: of the new rows, of which these can be a sample."""
+        """Add answers; see `Answers`.  count: of the new rows, of which these can be a sample.
+
+        is_left_out: the rows that are only counted.
+        """
         state = self._state
         numbers = state.count + np.arange(1, len(moments) + 1) * count // len(moments) - 1
         flags = np.full(len(moments), is_lone)
         new = Answers(numbers.astype(np.int64), moments, targets, together, alone, flags)
         # A diverged model is restored soon.
-        new = new.take(np.flatnonzero(np.isfinite(together).all(1)))
+        new = new.take(np.flatnonzero(np.isfinite(together).all(1) & np.logical_not(is_left_out)))
         state.count += count
         if not len(new):
             return
