@@ -10,13 +10,11 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import Float64Array
-from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.common.warn import warn_caller
-from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.format import FileFormat
 from gossipfl.data.preprocessing.arrays import Array, input_offsets
 from gossipfl.data.preprocessing.features import find_columns
-from gossipfl.data.preprocessing.named_rows import find_change
+from gossipfl.data.preprocessing.named_rows import other_units
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import DataError
@@ -36,10 +34,11 @@ NAMED_MAX: Final = 12
 
 
 def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale | None) -> None:
-    """Raises DataError if the readings show that columns have changed places; see `_check_units`.
+    """Raises DataError if the readings show that columns have changed places.
 
-    It warns if that is only likely, or if the user's file has another order, and the readings do
-    not rule that order out.
+    It also does if this device writes another unit, unless the readings rule that unit out.
+    It warns if a change of places is only likely, or if the user's file has another order, and the
+    readings do not rule that order out.
     examples: [n, ...], raw readings.  scale: of each input of a row.
     """
     schema = schema.with_history(0.0)
@@ -48,8 +47,15 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
     if not (is_table and has_rows and examples.size and examples.dtype.kind in "iuf"):
         return
     rows = examples.reshape(-1, schema.width)
-    if given.unit or given.known.units:
-        _check_units(rows, schema, given, scale)
+    for name, place, factor, offset in other_units(schema, given):
+        as_written = _distances(rows, schema, scale)[place, place]
+        converted = _distances(rows.astype(np.float64) * factor + offset, schema, scale)
+        has_model_unit = as_written < NEAR and converted[place, place] > FAR
+        if not (has_model_unit or np.isnan(rows[:, place]).all()):
+            raise DataError(
+                f"{name}: this device writes another unit than the model has, and the array can "
+                "be in either; pass readings by name or a data frame, which are converted"
+            )
     if schema.width > COLUMNS_MAX:
         return
     distances = _distances(rows, schema, scale)
@@ -72,25 +78,6 @@ def check_order(examples: Array, schema: Schema, given: FileFormat, scale: Scale
         misplaced = _misplaced(distances, NEAR_OF_MANY, FAR_OF_MANY)
         if misplaced:
             warn_caller([f"{_likeness(names, *misplaced)}; {advice}"])
-
-
-def _check_units(rows: Array, schema: Schema, given: FileFormat, scale: Scale | None) -> None:
-    """Raises DataError if this device writes another unit, unless the readings rule that out."""
-    own = given.own_names(schema)
-    for name, rule, (place, *_) in zip(
-        schema.row_columns, schema.rules, schema.places, strict=True
-    ):
-        factor, offset = find_change(without_unit(own.get(name, name)), name, rule, given)
-        if (factor, offset) == SAME or np.isnan(rows[:, place]).all():
-            continue
-        as_written = _distances(rows, schema, scale)[place, place]
-        changed = rows.astype(np.float64) * factor + offset
-        converted = _distances(changed, schema, scale)[place, place]
-        if not (as_written < NEAR and converted > FAR):
-            raise DataError(
-                f"{name}: this device writes another unit than the model has, and the array can "
-                "be in either; pass readings by name or a data frame, which are converted"
-            )
 
 
 def _likeness(names: Sequence[str], column: int, place: int) -> str:

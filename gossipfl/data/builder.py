@@ -353,7 +353,7 @@ class ExampleBuilder:
         if isinstance(path, Arrays):
             return read_arrays(path.at_rate(given.rate), schema=self.schema, scale=self._scale)
         if is_npz(path):
-            return read_npz(path, schema=self.schema, rate_hz=given.rate, scale=self._scale)
+            return read_npz(path, schema=self.schema, given=given, scale=self._scale)
         if has_recordings(path, self.schema):
             from gossipfl.data.recordings.examples import read_recordings
 
@@ -429,7 +429,7 @@ class ExampleBuilder:
         """The examples of a file for predictions, in its order; see `inputs`."""
         schema = self.schema
         if is_npz(path):
-            values = read_npz_inputs(path, schema=schema, scale=scale, rate_hz=given.rate)
+            values = read_npz_inputs(path, schema=schema, scale=scale, given=given)
             return of_examples(str(path), values)
         if has_recordings(path, schema):
             from gossipfl.data.recordings.examples import read_recording_inputs

@@ -508,7 +508,7 @@ class Folder:
         path = self.path / name
         if is_npz(path):
             if not file.was_read:
-                rows = read_npz(path, schema=self.schema, needs_target=False)
+                rows = read_npz(path, schema=self.schema, needs_target=False, given=self.format)
                 return Arrival(with_order_note(rows, self.schema))
         else:
             examples = self._builder.read_examples(

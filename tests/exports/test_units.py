@@ -93,3 +93,16 @@ def test_a_stored_model_that_took_radiation_for_radians_keeps_its_answers(tmp_pa
     model = gossipfl.load(tmp_path / "old.model")
     assert model.predict(tmp_path / "new.csv") == pytest.approx(30, abs=0.5)
     assert model.predict([{"Solar Rad.": 450}]) == pytest.approx(30, abs=0.5)
+
+
+@pytest.mark.parametrize("unit", ["air=°F", "panel=°F"])
+def test_an_npz_file_is_refused_if_the_device_writes_another_unit(tmp_path, run, unit):
+    log = tmp_path / "roof.csv"
+    log.write_text("air [°C],panel [°C]\n" + "".join(f"{x / 5},{x / 5 + 20}\n" for x in range(100)))
+    gossipfl.train(log, target="panel", linear=True).save(tmp_path / "roof.model")
+    np.savez(tmp_path / "day.npz", X=[[50.0], [59.0]], y=[86.0, 95.0])
+    arguments = str(tmp_path / "day.npz"), "--model", str(tmp_path / "roof.model")
+    refusal = f"writes {unit.partition('=')[0]}"
+    assert refusal in run("evaluate", *arguments, "--unit", unit)[2]
+    assert (refusal in run("predict", *arguments, "--unit", unit)[2]) == (unit == "air=°F")
+    assert run("predict", *arguments, "--unit", "air=°C")[0] == 0

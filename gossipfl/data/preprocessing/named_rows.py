@@ -7,6 +7,7 @@ from zoneinfo import ZoneInfo
 import numpy as np
 
 from gossipfl.common.local_time import local_time
+from gossipfl.common.vocabulary.names import without_unit
 from gossipfl.data.cells.numbers import OFFSET_MIN, NumberParser, find_decimal
 from gossipfl.data.cells.times import read_clock
 from gossipfl.data.cells.units import scale_between, stated_unit, unit_of_name
@@ -46,6 +47,19 @@ def find_change(key: str, name: str, rule: ColumnRule, given: FileFormat) -> tup
         return SAME
     (column,) = with_units([Column(name=key, kind="numbers", values=np.zeros(1))], given)
     return change_to(column, name, rule.unit, given, SOURCE)[0]
+
+
+def other_units(schema: Schema, given: FileFormat) -> list[tuple[str, int, float, float]]:
+    """Name, place, factor and offset of each input that this device writes in another unit."""
+    if isinstance(schema.columns, int) or not (given.unit or given.known.units):
+        return []
+    own = given.own_names(schema)
+    others = []
+    for name, rule, places in zip(schema.row_columns, schema.rules, schema.places, strict=True):
+        change = find_change(without_unit(own.get(name, name)), name, rule, given)
+        if change != SAME:
+            others.append((name, places[0], *change))
+    return others
 
 
 def find_bare_unit(key: str, name: str, rule: ColumnRule, given: FileFormat) -> str:

@@ -8,7 +8,10 @@ from attrs import evolve
 from numpy.typing import NDArray
 
 from gossipfl.common.listing import first_names
+from gossipfl.common.vocabulary.names import without_unit
+from gossipfl.data.cleaning.measures import SAME
 from gossipfl.data.dataset import Dataset
+from gossipfl.data.format import PLAIN, FileFormat
 from gossipfl.data.known_format import Doubt
 from gossipfl.data.preprocessing.arrays import (
     Arrays,
@@ -18,8 +21,11 @@ from gossipfl.data.preprocessing.arrays import (
     read_arrays,
     without_targets,
 )
+from gossipfl.data.preprocessing.named_rows import find_change, other_units
+from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import Scale
+from gossipfl.errors import DataError
 
 NAMED_MAX: Final = 12
 
@@ -29,15 +35,16 @@ def read_npz(
     *,
     schema: Schema,
     needs_target: bool = True,
-    rate_hz: float | None = None,
+    given: FileFormat = PLAIN,
     scale: Scale | None = None,
 ) -> Dataset:
     """Examples from the arrays X and y, or X_train and y_train; see `read_arrays`.
 
     needs_target: refuse files without y. Otherwise their dataset is not labelled.
-    rate_hz: replaces the file's.
+    given: its rate replaces the file's.
     """
-    arrays = load_npz(path, needs_target=needs_target).at_rate(rate_hz)
+    arrays = load_npz(path, needs_target=needs_target).at_rate(given.rate)
+    _check_units(path, schema, given, has_values=bool(arrays.targets.size and not schema.classes))
     return read_arrays(arrays, schema=schema, scale=scale)
 
 
@@ -56,16 +63,32 @@ def with_order_note(rows: Dataset, schema: Schema) -> Dataset:
 
 
 def read_npz_inputs(
-    path: Path, *, schema: Schema, scale: Scale | None, rate_hz: float | None = None
+    path: Path, *, schema: Schema, scale: Scale | None, given: FileFormat = PLAIN
 ) -> NDArray[np.float32]:
     """The array X, f32[n, inputs], without targets. Raises DataError.
 
     scale: of each input of a row, as the model knows it.
     """
     found = load_npz(path, needs_target=False)
-    unlabelled = without_targets(found.examples, str(path), schema, rate_hz or found.rate_hz)
+    _check_units(path, schema, given, has_values=False)
+    unlabelled = without_targets(found.examples, str(path), schema, given.rate or found.rate_hz)
     windows = as_windows(unlabelled, schema)
     return flat_features(str(path), windows.examples, schema, scale)
+
+
+def _check_units(path: Path, schema: Schema, given: FileFormat, *, has_values: bool) -> None:
+    """Raises DataError if this device writes a column in another unit than the model has."""
+    names = [name for name, *_ in other_units(schema, given)]
+    own = given.own_names(schema)
+    for name, unit in zip(schema.target, schema.units, strict=False) if has_values else ():
+        key = without_unit(own.get(name, name))
+        if find_change(key, name, ColumnRule(unit=unit), given) != SAME:
+            names.append(name)
+    if names:
+        raise DataError(
+            f"{path}: this device writes {names[0]} in another unit than the model has, and an NPZ "
+            "file can be in either; give a CSV file, whose columns are converted"
+        )
 
 
 def infer_npz_schema(path: Path) -> Schema:
