@@ -234,6 +234,7 @@ def _open_socket(interface: Interface, version: int) -> socket.socket:
     This one binds to the group's, and so takes none. Other systems than Linux cannot send then.
     """
     family = socket.AF_INET if version == 4 else socket.AF_INET6
+    index = struct.pack("i", interface.index)
     with postponing_forks():
         sock = withhold(socket.socket(family, socket.SOCK_DGRAM))
     try:
@@ -241,38 +242,29 @@ def _open_socket(interface: Interface, version: int) -> socket.socket:
         if not IS_WINDOWS:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         bound = GROUPS[version] if IS_LINUX else ""
+        group = socket.inet_pton(family, GROUPS[version])
         if version == 4:
-            _join_ipv4(sock, interface)
+            host = socket.inet_aton(interface.addresses[0])
+            place = group + host + (index if IS_LINUX else b"")  # interfaces can share an address
+            if IS_LINUX:
+                sock.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)  # only our own group
+                # With SO_REUSEPORT, new kernels would mix up the sockets of our interfaces.
+                with suppress(OSError):  # old ones do not, and lack this option
+                    sock.setsockopt(socket.SOL_SOCKET, _SO_BINDTOIFINDEX, index)
+            sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, place)
+            sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, place if IS_LINUX else host)
+            sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, _HOPS)
             sock.bind((bound, PORT))
         else:
-            _join_ipv6(sock, interface)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, group + index)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _HOPS)
             sock.bind((bound, PORT, 0, interface.index))  # and so to the interface
     except OSError:
         sock.close()
         raise
     return sock
-
-
-def _join_ipv4(sock: socket.socket, interface: Interface) -> None:
-    host = socket.inet_aton(interface.addresses[0])
-    membership = socket.inet_aton(GROUPS[4]) + host
-    if IS_LINUX:
-        membership += struct.pack("i", interface.index)  # two interfaces can have one address
-        sock.setsockopt(socket.IPPROTO_IP, _IP_MULTICAST_ALL, 0)  # not the groups of others
-        # New kernels would give a packet to the socket of any interface, because of SO_REUSEPORT.
-        with suppress(OSError):  # old ones do not, and lack this option
-            sock.setsockopt(socket.SOL_SOCKET, _SO_BINDTOIFINDEX, interface.index)
-    sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
-    sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, membership if IS_LINUX else host)
-    sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL, _HOPS)
-
-
-def _join_ipv6(sock: socket.socket, interface: Interface) -> None:
-    membership = socket.inet_pton(socket.AF_INET6, GROUPS[6]) + struct.pack("I", interface.index)
-    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, membership)
-    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, interface.index)
-    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _HOPS)
 
 
 def describe(error: OSError) -> str:
