@@ -17,7 +17,7 @@ from gossipfl.cli.support.running import (
     warn_of_replaced,
     warn_of_unused,
 )
-from gossipfl.cli.support.watching import ask_fleet, ask_viewer, watch_state, with_contacts
+from gossipfl.cli.support.watching import ask_fleet, ask_viewer, watch_state
 from gossipfl.common.paths import expand
 from gossipfl.config import NodeConfig, load_beside
 from gossipfl.errors import ConfigError
@@ -167,7 +167,7 @@ def _watch(
         take_join(settings, join, role="viewer")
     elif operator is not None:
         admit_itself(settings.state, operator)
-    device = ViewerDevice(with_contacts(settings, operator))
+    device = ViewerDevice(settings, operator)
     inviter = None if operator is None or server is None else ViewerInviter(operator, device)
     device.custody = inviter
     found: FleetView | None = None

@@ -147,7 +147,7 @@ def _collect(
     is_asked = bool(given_config(None, flags).peer) or flags["mdns"]
     try:
         if is_locked(state):
-            return trio.run(await_receipts, _asker(operator), news, awaited, QUIET_S)
+            return trio.run(await_receipts, lambda: _ask_watch(operator), news, awaited, QUIET_S)
         if is_asked or trio.run(local_addresses, operator):
             return _visit(operator, flags, news, awaited)
         if not _may_remember(operator):
@@ -172,22 +172,17 @@ def _may_remember(operator: Operator) -> bool:
     return (state / "state.db").exists() or bool(read_contacts(operator.path))
 
 
-def _asker(operator: Operator) -> "Callable[[], Awaitable[Receipts]]":
+async def _ask_watch(operator: Operator) -> "Receipts":
     from gossipfl.operator.viewer.receipts import Receipts
 
-    async def read() -> Receipts:
-        socket = watch_state(operator) / "status.sock"
-        return read_answer(Receipts, await ask(socket, "receipts", "watch"))
-
-    return read
+    socket = watch_state(operator) / "status.sock"
+    return read_answer(Receipts, await ask(socket, "receipts", "watch"))
 
 
 def _visit(
     operator: Operator, flags: dict[str, Any], news: News, awaited: Collection[int]
 ) -> "list[Receipt]":
-    from gossipfl.cli.support.visiting import (
-        visit,  # it takes a second to import
-    )
+    from gossipfl.cli.support.visiting import visit  # it takes a second to import
 
     quiet_s = SEARCH_S if flags["mdns"] else QUIET_S
     return visit(

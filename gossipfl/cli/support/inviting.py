@@ -7,7 +7,7 @@ from typing import Any, Final
 import click
 import trio
 
-from gossipfl.cli.support.watching import watch_state, with_contacts
+from gossipfl.cli.support.watching import watch_state
 from gossipfl.errors import ConfigError, GossipFLError, StateError
 from gossipfl.kernels.toolchain.executable import decline
 from gossipfl.node.settings import given_config
@@ -41,7 +41,7 @@ class Inviting:
         self._book = book
         self._seed = seed
         self._refusals = refusals
-        self._device = ViewerDevice(with_contacts(config, operator))
+        self._device = ViewerDevice(config, operator)
         self._inviter = self._device.custody = ViewerInviter(operator, self._device)
         self._issued: Issued | None = None
         self._failure: GossipFLError | None = None

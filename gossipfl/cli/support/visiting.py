@@ -6,7 +6,7 @@ from typing import Any
 import click
 import trio
 
-from gossipfl.cli.support.watching import watch_state, with_contacts
+from gossipfl.cli.support.watching import watch_state
 from gossipfl.kernels.toolchain.executable import decline
 from gossipfl.node.settings import given_config
 from gossipfl.operator.directory import Operator
@@ -35,7 +35,7 @@ def visit[T](
 
     decline("a viewer does not train")
     admit_itself(config.state, operator)
-    trio.run(run_viewer, ViewerDevice(with_contacts(config, operator)), operator, run)
+    trio.run(run_viewer, ViewerDevice(config, operator), operator, run)
     if not results:  # Ctrl-C
         raise click.Abort
     return results[0]

@@ -9,7 +9,6 @@ from gossipfl.common.paths import expand
 from gossipfl.errors import StateError
 
 if TYPE_CHECKING:
-    from gossipfl.config import NodeConfig
     from gossipfl.fleet.view import FleetView
     from gossipfl.operator.directory import Operator
 
@@ -31,23 +30,6 @@ def usual_watch_state(operator: "Operator") -> Path:
     if len(name) > WATCH_NAME_MAX:
         name = f"{name[:WATCH_NAME_MAX]}-{operator.cluster_id.hex()[:8]}"
     return expand(WATCH) / name
-
-
-def with_contacts(config: "NodeConfig", operator: "Operator | None") -> "NodeConfig":
-    """A viewer's settings, with the addresses from its invitation or from a backup as peers."""
-    from attrs import evolve
-
-    from gossipfl.operator.members.contacts import read_contacts
-    from gossipfl.operator.places import admission_in
-    from gossipfl.protocol.security.authority import cluster_id_of
-    from gossipfl.runtime.state.home import Home
-    from gossipfl.runtime.state.moving import noted_inviter
-
-    contacts = [] if operator is None else read_contacts(operator.path)
-    if (admission := admission_in(config.state)) is not None:
-        noted = noted_inviter(Home(config.state), cluster_id_of(admission.authority))
-        contacts += (noted or "").split()
-    return evolve(config, peer=tuple(dict.fromkeys((*config.peer, *contacts))))
 
 
 def ask_node(

@@ -35,9 +35,8 @@ DEPTH_MAX: Final = 8
 PREFIX_MAX: Final = 256 * 1024**2
 # Findings in one file. More of them do not help.
 FINDINGS_MAX: Final = 100
-# Keys of gossipfl 0.1.0 have no mark.
+# Keys of gossipfl 0.1.0, older tokens and saved options have no mark, so their names decide.
 _KEY_NAMES: Final = {f"{kind}.key": f"{kind} key" for kind in ("device", "authority", "cluster")}
-# Files that are secret whatever they contain. Older tokens have no mark either.
 _SECRET_NAMES: Final = {"metrics-token": "metrics token", SECRETS: "secret options"}
 _SETTINGS: Final = frozenset({
     ".cfg", ".conf", ".env", ".ini", ".json", ".nmconnection", ".properties", ".toml", ".yaml",

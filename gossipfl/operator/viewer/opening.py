@@ -14,7 +14,8 @@ from gossipfl.errors import ConfigError, Untrusted
 from gossipfl.jobs.job import Job
 from gossipfl.node.device import Device
 from gossipfl.operator.directory import VIEWER, Operator
-from gossipfl.operator.places import listed_states
+from gossipfl.operator.members.contacts import read_contacts
+from gossipfl.operator.places import admission_in, listed_states
 from gossipfl.operator.viewer.fleet_history import History
 from gossipfl.operator.viewer.steering import OperatorSteering
 from gossipfl.operator.viewer.viewer import Viewer
@@ -23,10 +24,14 @@ from gossipfl.protocol.security.admission import Admission
 from gossipfl.protocol.security.authority import cluster_id_of
 from gossipfl.protocol.security.certificates import is_beside
 from gossipfl.protocol.security.identity import encode_public
-from gossipfl.runtime.observer import Sink
 from gossipfl.runtime.signals import cancel_on_signal
 from gossipfl.runtime.state.home import Home
-from gossipfl.runtime.state.moving import name_viewer, stored_admission, take_admission
+from gossipfl.runtime.state.moving import (
+    name_viewer,
+    noted_inviter,
+    stored_admission,
+    take_admission,
+)
 
 _NAME_MAX: Final = 50
 
@@ -61,12 +66,16 @@ def admit_itself(state: Path, operator: Operator) -> None:
 class ViewerDevice(Device):
     """The state, key and log of a viewer."""
 
-    def __init__(self, config: NodeConfig, *sinks: Sink) -> None:
-        """Raises ConfigError if the viewer was not admitted."""
+    def __init__(self, config: NodeConfig, operator: Operator | None = None) -> None:
+        """Its peers include those of its invitation or a backup. Raises ConfigError."""
+        peers = [*config.peer, *([] if operator is None else read_contacts(operator.path))]
+        if (admission := admission_in(config.state)) is not None:
+            noted = noted_inviter(Home(config.state), cluster_id_of(admission.authority))
+            peers += (noted or "").split()
         self.history = History(Home(config.state).events)
         # A viewer accepts no links. The usual port can belong to a node on the same computer.
-        config = attrs.evolve(config, listen=":0")
-        super().__init__(config, self.history, *sinks, opener=lambda _, found, *__: Job(found))
+        config = attrs.evolve(config, listen=":0", peer=tuple(dict.fromkeys(peers)))
+        super().__init__(config, self.history, opener=lambda _, found, *__: Job(found))
         if self.credentials.is_revoked:
             self.close()
             raise Untrusted(
