@@ -14,9 +14,10 @@ from gossipfl.common.paths import natural_order
 from gossipfl.data.cleaning.timeline import order_all
 from gossipfl.data.cleaning.wide import lengthen
 from gossipfl.data.format import FileFormat
+from gossipfl.data.known_format import Doubt
 from gossipfl.data.readers.common_format import with_common_format
 from gossipfl.data.readers.endings import EXPORTS, SUFFIXES
-from gossipfl.data.readers.faults import check_text, file_errors
+from gossipfl.data.readers.faults import find_fault
 from gossipfl.data.readers.one_file import load_one
 from gossipfl.data.readers.recorded import is_recorded, with_all_columns
 from gossipfl.data.readers.renamed_columns import advise_renaming
@@ -71,8 +72,8 @@ def load_written(path: Path, selection: Selection, given: FileFormat) -> Table:
         if files := [each for each, ending in endings.items() if ending in wanted]:
             return load_files(path, files, selection, given)
     for each in (*path.glob("*.mat"), *path.glob("*/*.mat"))[:1]:
-        with file_errors(path):
-            check_text(each, each)  # its error has the remedy
+        if fault := find_fault(each):  # it has the remedy
+            raise DataError(fault)
     texts = [x for x, ending in endings.items() if ending in TEXTS and not _ABOUT.match(x.name)]
     if texts := [each for each in texts if each.is_file()]:
         if len(texts) > 1 and path / "labels.txt" in texts:
@@ -89,6 +90,9 @@ def load_files(
     folder: Path, files: Sequence[Path], selection: Selection, given: FileFormat
 ) -> Table:
     """The rows of some files of a folder as they are written. Raises DataError."""
+    faults = {file: fault for file in files if (fault := find_fault(file))}
+    if not (files := [file for file in files if file not in faults]):
+        raise DataError(next(iter(faults.values())))
     given = with_common_format(files, selection, evolve(given, is_of_folder=True))
     tables = sampled(_load_each(files, selection, given), selection, given)
     if not tables:
@@ -108,7 +112,8 @@ def load_files(
     elif selection.layout is not None:
         tables = selection.layout.align(tables, [each.stat().st_mtime for each in files])
     table = joined(str(folder), tables)
-    return table.replaced(table.columns, *advise_renaming(tables))
+    left_out = (Doubt(f"left out {fault}") for fault in faults.values())
+    return table.replaced(table.columns, *left_out, *advise_renaming(tables))
 
 
 def _load_each(files: Sequence[Path], selection: Selection, given: FileFormat) -> Iterator[Table]:

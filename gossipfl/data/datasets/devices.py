@@ -23,7 +23,7 @@ from gossipfl.data.preprocessing.arrays import Arrays
 from gossipfl.data.preprocessing.labels import labels_of
 from gossipfl.data.readers.device_formats import MachineFiles
 from gossipfl.data.readers.endings import EXPORTS, SUFFIXES, is_npz
-from gossipfl.data.readers.faults import file_errors
+from gossipfl.data.readers.faults import file_errors, find_fault
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.readers.typed.rows import InMemory
 from gossipfl.data.recordings.folder import has_examples
@@ -67,8 +67,8 @@ class DeviceRows:
         return _with_examples(self, builder, self.format or given)
 
 
-def device_files(data: Path | Arrays) -> dict[str, Path]:
-    """The files of a folder, by the name of their device. Empty for anything else."""
+def device_files(data: Path | Arrays, notes: list[str] | None = None) -> dict[str, Path]:
+    """The tables of a folder by their devices, or else nothing.  notes: gets those left out."""
     # The NPZ files of a folder are joined when it is named.
     folder = Path(data.source) if isinstance(data, Arrays) else data
     if not folder.is_dir():
@@ -76,8 +76,10 @@ def device_files(data: Path | Arrays) -> dict[str, Path]:
     with file_errors(folder):
         visible = [each for each in sorted(folder.iterdir()) if not each.name.startswith(".")]
     for endings in (SUFFIXES, EXPORTS, TEXTS):
-        files = [each for each in visible if each.suffix.lower() in endings]
-        if files:
+        faults = {each: find_fault(each) for each in visible if each.suffix.lower() in endings}
+        if notes is not None:
+            notes += (f"left out {fault}" for fault in faults.values() if fault)
+        if files := [each for each, fault in faults.items() if not fault]:
             are_distinct = len({each.stem for each in files}) == len(files)
             return {each.stem if are_distinct else each.name: each for each in files}
     return {}

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from gossipfl.common.files import read_start
 from gossipfl.data.readers.endings import is_text
 from gossipfl.errors import DataError
 
@@ -17,7 +18,7 @@ _OTHERS: Final = {
     b"SQLite format 3": "a database; export the table as CSV",
     b"\x1f\x8b": "compressed; let its name end in .gz",
     b"%PDF": "a document; export the table as CSV",
-    b"PAR1": "a Parquet file; let its name end in .parquet",
+    b"PAR1\x15": "a Parquet file; let its name end in .parquet",
     b"\x93NUMPY": "a single array; save X and y with numpy.savez",
     b"\x89HDF": "an HDF5 file; export the table as CSV",
     b"MATLAB": (
@@ -53,6 +54,22 @@ def file_errors(path: Path) -> Iterator[None]:
         raise DataError(f"{path}: not a text that can be read ({error})") from None
 
 
+def find_fault(path: Path) -> str:
+    """Why a file of a folder cannot be the table that its name says, or "" if it can."""
+    try:
+        if is_text(path):
+            check_text(path, path)
+        elif path.suffix.lower() == ".parquet":
+            with path.open("rb") as file:
+                file.seek(max(0, path.stat().st_size - 4))
+                return "" if file.read() == b"PAR1" else f"{path}: damaged or not a Parquet file"
+    except DataError as error:
+        return str(error)
+    except OSError:
+        pass  # its reader reports it
+    return ""
+
+
 def unreadable(path: Path, error: OSError) -> DataError:
     return DataError(f"cannot read {path}: {error.strerror or 'damaged'}; check path and rights")
 
@@ -70,7 +87,8 @@ def check_text(path: Path, text: Path) -> None:
     for mark, what in _OTHERS.items():
         if start.startswith(mark):
             raise DataError(f"{path}: {what}")
-    if (ending := path.suffix.lower()) in (".ts", ".arff") and _has_data_line(text):
+    ending = path.suffix.lower()
+    if ending in (".ts", ".arff") and b"\n@data" in read_start(text, 2**20, DataError).lower():
         raise DataError(
             f"{path}: series in the format of aeon or Weka; convert them in Python: "
             f"X, y = aeon.datasets.load_from_{ending[1:]}_file({str(path)!r}); "
@@ -85,11 +103,6 @@ def check_text(path: Path, text: Path) -> None:
     controls = sum(start.count(byte) for byte in range(32) if byte not in b"\0\t\n\v\f\r\x1b")
     if controls > 0.05 * len(start):
         raise DataError(f"{path}: binary data, not a text; export the table as CSV")
-
-
-def _has_data_line(text: Path) -> bool:
-    with text.open("rb") as file:
-        return b"\n@data" in file.read(2**20).lower()
 
 
 def _is_recorder(database: Path) -> bool:

@@ -188,7 +188,7 @@ def read_whole_devices(
             table = proposal.examples.timeline.table
             totals = restarting_totals(table, proposal.kinds, proposal.findings, proposal.schema)
             notes.extend(totals)
-        if isinstance(proposal, Proposal) and (files or device_files(whole)):
+        if isinstance(proposal, Proposal) and (device_files(whole, notes) or files):
             read = proposal.examples.timeline.table.notes
             if lacking := [note for note in read if PARTIAL in note]:
                 notes.extend((*lacking, OTHER_NAMES))

@@ -180,6 +180,7 @@ def _rows_of_devices(
     reserve = (task.trial or Trial).reserve
     devices = read_devices(data, task.builder, spec.rows.group, given)
     problems = [f"{each.name} gets no node: {each.problem}" for each in devices if each.problem]
+    device_files(data, notes=problems)
     note_once(str(spec.rows.group), *notes_on_rows(devices), *problems)
     parts = [(x, *reserve(x.examples, schema, spec.held_back)) for x in devices if x.examples]
     if not parts:

@@ -18,7 +18,7 @@ from gossipfl.data.quality.finding import Reference
 from gossipfl.data.readers.endings import is_npz
 from gossipfl.data.recordings.folder import has_pictures, recordings_in
 from gossipfl.data.sampling.origin import Arrival
-from gossipfl.data.schema_inference.opening import survey_file
+from gossipfl.data.schema_inference.opening import open_file
 from gossipfl.errors import ConfigError, DataError
 from gossipfl.fleet.columns import describe_stuck
 from gossipfl.fleet.states import UNKNOWN_ADVICE
@@ -42,7 +42,6 @@ def check_data(config: NodeConfig, home: Home | None) -> Iterator[Finding]:
     assert isinstance(config.data, Path)
     try:
         data = config.data
-        given = config.format
         manifest = stored_agreement(home)
         if isinstance(manifest, Manifest):  # an app reads its data itself
             yield from _read(open_source(config, manifest.schema), manifest)
@@ -52,8 +51,9 @@ def check_data(config: NodeConfig, home: Home | None) -> Iterator[Finding]:
         elif has_pictures(data):
             yield Finding("data", "ok", f"{data} has {len(recordings_in(data)):,} pictures")
         else:
-            names = ", ".join(finding.name for finding in survey_file(data, given))
-            yield Finding("data", "ok", f"{data} has the columns {names}")
+            table = open_file(data, config.format)
+            yield Finding("data", "ok", f"{data} has the columns {', '.join(table.names)}")
+            yield from (Finding("data", "warning", each, REMEDY) for each in doubts(table.notes))
     except (ConfigError, DataError) as error:
         yield Finding("data", "failed", str(error), REMEDY)
 
