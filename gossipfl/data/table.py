@@ -101,6 +101,11 @@ class Column:
         added = None if self.added is None else self.added[rows]
         return attrs.evolve(self, values=self.values[rows], added=added)
 
+    def blank(self, rows: int) -> Column:
+        """A column of the same kind without any reading."""
+        values = np.full(rows, -1 if self.kind == "words" else np.nan, self.values.dtype)
+        return attrs.evolve(self, values=values, added=None, odd=0)
+
     def trimmed(self) -> Column:
         """The column without unused words, and without the remarks about its cells."""
         if self.kind != "words":
@@ -260,6 +265,10 @@ def joined(source: str, tables: Sequence[Table]) -> Table:
     columns = []
     for column in first.columns:
         parts = [_counterpart(column, table) for table in tables]
+        if words := next((part for part in parts if part and part.words), None):
+            # A day on which a column of texts is empty has been read as numbers.
+            parts = [words.blank(len(x)) if x and x.missing.all() else x for x in parts]
+            column = parts[0] or column
         found = [
             part
             for part in parts

@@ -9,11 +9,13 @@ import pytest
 
 from gossipfl.config import NodeConfig
 from gossipfl.data.builder import ExampleBuilder
+from gossipfl.data.cleaning import sparse
 from gossipfl.data.format import FileFormat
 from gossipfl.data.readers import sample
+from gossipfl.data.readers.layout import Layout
 from gossipfl.data.readers.text import encoding
 from gossipfl.data.schema import Schema
-from gossipfl.data.schema_inference.opening import open_file
+from gossipfl.data.schema_inference.opening import open_file, survey_file
 from gossipfl.data.store import examples
 from gossipfl.runtime.observer import Observer
 from gossipfl.sources.registry import open_source
@@ -119,6 +121,57 @@ def test_a_sample_has_the_whole_span_the_newest_rows_and_a_rare_label(
     assert {0, 7777, *range(20_000 - LONG // 2, 20_000)} <= {*rows}
     assert np.diff(rows).max() < 2500
     assert table.column("y").cell(rows.index(7777)) == (1 if usual == "0" else rare)
+
+
+def write_spell(folder: Path, files: int, start: int, usual, unusual) -> Path:
+    """20,000 rows, whose column `heater` is unusual in the 200 from `start` on."""
+    folder.mkdir(exist_ok=True)
+    rng = np.random.default_rng(0)
+    cells = [unusual(rng) if 0 <= row - start < 200 else usual(rng) for row in range(20_000)]
+    for file, rows in enumerate(np.split(np.arange(20_000), files)):
+        lines = (f"{START_S + 60 * row},{row % 97},{cells[row]}\n" for row in rows)
+        (folder / f"{file}.csv").write_text("time,x,heater\n" + "".join(lines))
+    return folder
+
+
+def heating(rng) -> str:
+    return f"{rng.uniform(30, 80):.2f}"
+
+
+@pytest.mark.parametrize(("files", "start"), [(1, 700), (1, 7700), (20, 7700)])
+@pytest.mark.parametrize(
+    "usual",
+    [lambda _: "0", lambda _: "21.5", lambda _: "", lambda rng: f"{rng.normal(0, 0.1):.3f}"],
+    ids=["zero", "constant", "empty", "noise"],
+)
+def test_a_sample_has_the_days_on_which_a_number_varies(tmp_path, short_parts, files, start, usual):
+    table = open_file(
+        write_spell(tmp_path, files, start, usual, heating), FileFormat(sample="rare")
+    )
+    assert len(table) <= LONG
+    assert np.count_nonzero(table.column("heater").numbers() >= 30) >= sample.RARE_ROWS
+
+
+@pytest.mark.parametrize("files", [1, 20])
+@pytest.mark.parametrize("texts", [3, 150])
+@pytest.mark.parametrize("usual", ["off", ""])
+def test_a_sample_has_the_days_on_which_a_text_varies(tmp_path, short_parts, files, texts, usual):
+    write_spell(tmp_path, files, 7700, lambda _: usual, lambda rng: f"mode {rng.integers(texts)}x")
+    layout = Layout(inputs=("x", "heater"), targets=())
+    for given in None, layout:
+        heater = open_file(tmp_path, FileFormat(sample="rare"), layout=given).column("heater")
+        assert sum(heater.words[code].startswith("mode") for code in heater.used_codes()) >= 3
+
+
+@pytest.mark.parametrize("sampling", ["", "rare"])
+def test_a_column_is_an_input_if_it_is_filled_for_some_days_but_not_if_now_and_then(
+    tmp_path, short_parts, monkeypatch, sampling
+):
+    monkeypatch.setattr(sparse, "SPELL_ROWS", sample.RARE_ROWS)
+    spell = write_spell(tmp_path / "spell", 1, 7700, lambda _: "", heating)
+    stray = write_spell(tmp_path / "stray", 1, -200, lambda x: heating(x) * (x.random() < 0.01), id)
+    assert survey_file(spell, FileFormat(sample=sampling))[2].is_input
+    assert "missing in" in survey_file(stray, FileFormat(sample=sampling))[2].reason
 
 
 def test_no_cell_decides_the_rows_of_a_blind_sample(tmp_path, short_parts):

@@ -6,10 +6,12 @@ from typing import Final
 import numpy as np
 
 from gossipfl.common.arrays import IndexArray
+from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.table import Column, Table
 
 EMPTY_SHARE: Final = 0.9
+SPELL_ROWS: Final = 1000
 # A target with too many values for classes is cut into this number of equally frequent ranges.
 RANGES: Final = 20
 GROUP_ROWS_MIN: Final = 2 * CLASS_ROWS_MIN
@@ -19,7 +21,18 @@ def stray_columns(table: Table, targets: Collection[str]) -> set[str]:
     """The names of the columns that are nine tenths empty, without the `typical_columns`."""
     least = (1 - EMPTY_SHARE) * len(table)
     rare = {column.name for column in table.columns if _count_readings(column) < least}
-    return rare - typical_columns(table, targets) if rare else rare
+    return rare - typical_columns(table, targets) - _with_spells(table, rare) if rare else rare
+
+
+def _with_spells(table: Table, names: set[str]) -> set[str]:
+    """The columns of a log that are full enough for some days, such as a heater's in winter."""
+    clock = join_clock(table)[1]
+    if clock is None or len(table) < SPELL_ROWS:
+        return set()
+    longest_s = SPELL_ROWS * np.nanmedian(np.diff(np.sort(clock.values))) / (1 - EMPTY_SHARE)
+    times = {name: np.sort(clock.values[~table.column(name).missing]) for name in names}
+    spans = {name: x[SPELL_ROWS - 1 :] - x[: 1 - SPELL_ROWS] for name, x in times.items()}
+    return {name for name in names if (spans[name] < longest_s).any()}
 
 
 def typical_columns(table: Table, targets: Collection[str]) -> set[str]:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 import numpy as np
-from attrs import evolve, frozen
+from attrs import frozen
 
 from gossipfl.data.cells.units import conversion
 from gossipfl.data.cells.words import find_name
@@ -73,10 +73,8 @@ def _with_columns(table: Table, wanted: Sequence[Column]) -> Table:
     columns = [each for each in table.columns if not _is_reading(each)]
     for column in wanted:
         own = table.find(column.name)
-        if own is None or not _continues(own, column):
-            missing = -1 if column.kind == "words" else np.nan
-            values = np.full(len(table), missing, column.values.dtype)
-            own = evolve(column, values=values, added=None, odd=0)
+        if own is None or not (_continues(own, column) or (own.words and column.missing.all())):
+            own = column.blank(len(table))
         columns.append(own)
     return table.replaced(columns)
 

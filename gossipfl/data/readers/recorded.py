@@ -47,10 +47,7 @@ def with_all_columns(tables: Sequence[Table], zone: ZoneInfo | None) -> list[Tab
 
 def _in(table: Table, sample: Column) -> Column:
     found = table.find(sample.name)
-    if found is not None and not found.missing.all():
-        return found
-    values = np.full(len(table), -1 if sample.kind == "words" else np.nan, sample.values.dtype)
-    return attrs.evolve(sample, values=values, added=None, odd=0)
+    return sample.blank(len(table)) if found is None or found.missing.all() else found
 
 
 def _with_utc(table: Table, zone: ZoneInfo | None) -> Table:

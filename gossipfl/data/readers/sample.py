@@ -16,7 +16,7 @@ from gossipfl.data.format import FileFormat
 from gossipfl.data.readers.selection import Selection
 from gossipfl.data.resampling.changes import find_roles
 from gossipfl.data.resampling.scattered import is_scattered
-from gossipfl.data.table import Table
+from gossipfl.data.table import Column, Table
 
 # A log with more rows or cells is long. Training reads it in parts, and other users take a sample.
 ROWS_MAX = 300_000
@@ -25,9 +25,11 @@ CELLS_MAX: Final = 8_000_000
 START_LINES: Final = 5000
 # A sample has room for this number of stretches.
 STRETCHES: Final = 64
-# Of each value of a column with few values, such as a label, the first rows always stay.
+# The first rows of each of a column's `_cases` always stay.
 VALUES_MAX: Final = 64
 RARE_ROWS: Final = 1000
+# Readings within this many median distances from the median count as equally far from it.
+USUAL_DISTANCES: Final = 16
 
 
 def most_rows(columns: int) -> int:
@@ -80,20 +82,29 @@ def _has_changes(table: Table, selection: Selection) -> bool:
 
 
 def _find_rare(table: Table, counts: defaultdict[str, Counter[object]]) -> Mask:
-    """counts: the rows that stay for each value of each column. None stands for any value."""
+    """counts: the rows that stay for each case of each column."""
     is_rare = np.zeros(len(table), np.bool_)
-    for column in table.columns:
+    for column in (each for each in table.columns if not each.missing.all()):
         own = counts[column.name]
-        present = ~column.missing
-        values = () if None in own else np.unique(column.values[present]).tolist()
-        cases: Iterable[tuple[object, Mask]] = [(None, present)]
-        if None not in own and max(len(values), len(own)) <= VALUES_MAX:
-            cases = ((column.words[x] if column.words else x, column.values == x) for x in values)
-        for value, has_value in cases:
-            rows = np.flatnonzero(has_value)[: RARE_ROWS - own[value]]
+        for case, has_case in _cases(column, len(own)):
+            rows = np.flatnonzero(has_case)[: RARE_ROWS - own[case]]
             is_rare[rows] = True
-            own[value] += len(rows)
+            own[case] += len(rows)
     return is_rare
+
+
+def _cases(column: Column, known: int) -> Iterable[tuple[object, Mask]]:
+    """The rows of each value if there are few, such as labels. Else those of each magnitude."""
+    present = ~column.missing
+    values, counts = np.unique(column.values[present], return_counts=True)
+    if max(len(values), known) <= VALUES_MAX:
+        return ((column.words[x] if column.words else x, column.values == x) for x in values)
+    # The most frequent value, such as the 0 of an idle heater, would fill the cases by itself.
+    differs = present & (column.values != values[counts.argmax()])
+    distances = np.abs(column.values - np.median(column.values[present]))
+    usual = USUAL_DISTANCES * np.median(distances[present])
+    powers = np.frexp(np.maximum(distances, usual))[1] // 2
+    return (((4, power), differs & (powers == power)) for power in np.unique(powers[differs]))
 
 
 def _thinned(table: Table, stays: Mask) -> Table:

@@ -182,11 +182,7 @@ def _completed(table: Table, columns: Sequence[Column]) -> Table:
     """With missing readings in those of these columns that it lacks."""
     lacking = [each for each in columns if _lacks(table, each.name)]
     empty = [table.find(each.name) for each in lacking]
-    blanks = []
-    for column in lacking:
-        missing = -1 if column.kind == "words" else np.nan
-        values = np.full(len(table), missing, column.values.dtype)
-        blanks.append(evolve(column, values=values, added=None, odd=0))
+    blanks = (column.blank(len(table)) for column in lacking)
     return table.replaced((*(each for each in table.columns if each not in empty), *blanks))
 
 
