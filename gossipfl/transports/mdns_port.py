@@ -59,8 +59,7 @@ _REQUEST_MS: Final = 3000
 # Sightings that wait for trio. Further ones are lost, as packets can be.
 _WAITING_MAX: Final = 1024
 _HOPS: Final = 255  # RFC 6762, section 11
-# Options of Linux.
-_IP_MULTICAST_ALL: Final = 49
+_IP_MULTICAST_ALL: Final = 49  # this option and the next are those of Linux
 _SO_BINDTOIFINDEX: Final = 62
 
 

@@ -174,6 +174,15 @@ def test_a_column_is_an_input_if_it_is_filled_for_some_days_but_not_if_now_and_t
     assert "missing in" in survey_file(stray, FileFormat(sample=sampling))[2].reason
 
 
+def test_the_magnitudes_of_many_columns_do_not_fill_a_sample(tmp_path, monkeypatch):
+    monkeypatch.setattr(sample, "CELLS_MAX", 100 * LONG)
+    monkeypatch.setattr(sample, "RARE_ROWS", 200)
+    readings = np.random.default_rng(0).lognormal(size=(5 * LONG, 100))
+    header = ",".join(f"sensor{place}" for place in range(100))
+    np.savetxt(tmp_path / "wide.csv", readings, "%.2f", ",", header=header, comments="")
+    assert len(open_file(tmp_path / "wide.csv", FileFormat(sample="rare"))) < 1.5 * LONG
+
+
 def test_no_cell_decides_the_rows_of_a_blind_sample(tmp_path, short_parts):
     plain = write(tmp_path / "plain.csv", range(20_000))
     other = write(tmp_path / "other.csv", range(20_000), lambda row: "a" * (1 + row // 7777))

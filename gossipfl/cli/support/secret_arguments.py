@@ -44,9 +44,8 @@ def _show_arguments(shown: Sequence[bytes]) -> None:
     # or Python can have replaced it. The command then starts again, once, with one.
     if not setproctitle.getproctitle() and _NAME not in os.environ:
         os.execve(sys.executable, sys.orig_argv, {_NAME: name, **os.environ})
-    name = os.environ.pop(_NAME, name)
     setproctitle.setproctitle(b" ".join([*interpreter, *shown]).decode(errors="replace"))
-    setproctitle.setthreadtitle(name)  # the title has replaced it, but `pgrep` looks for it
+    setproctitle.setthreadtitle(os.environ.pop(_NAME, name))  # `pgrep` looks for the old name
 
 
 def mask_secrets(arguments: Sequence[str]) -> Iterator[bytes]:

@@ -64,7 +64,7 @@ def sampled(tables: Iterable[Table], selection: Selection, given: FileFormat) ->
             numbers.append(np.arange(start, start + len(new)) // stretch)
             start += len(new)
             if given.sample == "rare":
-                numbers[-1][_find_rare(new, counts)] = 0
+                numbers[-1][_find_rare(new, counts, most // len(new.columns))] = 0
         newest = (seen - most // 2) // stretch
         while newest > step * STRETCHES // 4:
             step *= 2
@@ -81,13 +81,15 @@ def _has_changes(table: Table, selection: Selection) -> bool:
     return roles is not None or is_scattered(table, selection, None)
 
 
-def _find_rare(table: Table, counts: defaultdict[str, Counter[object]]) -> Mask:
-    """counts: the rows that stay for each case of each column."""
+def _find_rare(table: Table, counts: defaultdict[str, Counter[object]], share: int) -> Mask:
+    """counts: the rows that stay for each case of each column.  share: a column's in the sample."""
     is_rare = np.zeros(len(table), np.bool_)
     for column in (each for each in table.columns if not each.missing.all()):
         own = counts[column.name]
         for case, has_case in _cases(column, len(own)):
-            rows = np.flatnonzero(has_case)[: RARE_ROWS - own[case]]
+            is_further_magnitude = isinstance(case, tuple) and own.total() >= RARE_ROWS
+            most = min(RARE_ROWS, share) if is_further_magnitude else RARE_ROWS
+            rows = np.flatnonzero(has_case)[: max(0, most - own[case])]
             is_rare[rows] = True
             own[case] += len(rows)
     return is_rare
