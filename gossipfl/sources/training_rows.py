@@ -164,7 +164,9 @@ class TrainingRows:
 
         store = self.lessons_path.name if self.lessons_path else ""
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
-        return LessonHistory.read(records, store, marks, neighbours)
+        return LessonHistory.read(
+            records, store, marks, neighbours, self.readings if store else None
+        )
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

@@ -39,11 +39,13 @@ class Marks:
 
     arrivals: f64[n]. They are the moments of the lessons' rows.
     table: u64[n, len(FIELDS)]. `marks[field]` is one of its columns, with 0 for unknown values.
+    kept: the number of those that a mechanism can have read.
     """
 
     store: str
     arrivals: Float64Array
     table: Keys
+    kept: int = 0
 
     @classmethod
     def read(cls, used: UsedRows, store: str, present: Mapping[float, Mark]) -> Marks:
@@ -62,15 +64,30 @@ class Marks:
         for field, meant in MEANT.items():  # marks of release 0.10 have only the first
             column = table[:, FIELDS.index(meant)]
             np.copyto(column, table[:, FIELDS.index(field)], where=column == 0)
-        return cls(store, arrivals, table)
+        return cls(store, arrivals, table, len(kept))
+
+    @classmethod
+    def of_rows(
+        cls, seconds: Keys, hashes: Keys, are_fine: Keys, arrivals: Float64Array | None = None
+    ) -> Marks:
+        """Marks with only a time and one hash. Without arrivals, none has come in bulk."""
+        table = np.zeros((len(hashes), len(FIELDS)), np.uint64)
+        table[:, [*map(FIELDS.index, ("time", "written"))]] = 1000 * seconds[:, None]
+        table[:, [*map(FIELDS.index, ("readings", "meant"))]] = hashes[:, None]
+        table[:, FIELDS.index("is_fine")] = are_fine
+        spaced = np.arange(0, RUN_S * len(table), RUN_S, np.float64)
+        return cls("", spaced if arrivals is None else arrivals, table)
+
+    def among(self, chosen: Mask) -> Marks:
+        """The same marks, of which the others match none."""
+        return Marks(self.store, self.arrivals, only(self.table, chosen[:, None]))
 
     def keep(self, used: UsedRows) -> None:
         """Raises StateError."""
         arrivals = self.arrivals.view(np.uint64)
         former = np.column_stack([arrivals, self.table[:, :FORMER_FIELDS]]).ravel()
         further = np.column_stack([arrivals, self.table[:, FORMER_FIELDS:]]).ravel()
-        kept = used.rows_of(FURTHER + self.store)
-        kept = further[:0] if kept is None else kept
+        kept = used.read(FURTHER + self.store)
         # A correction changes a mark, and adds none.
         if len(further) >= len(kept) and not np.array_equal(further, kept):
             used.update({LESSONS + self.store: former, FURTHER + self.store: further})
@@ -164,6 +181,5 @@ def find_places(arrivals: Float64Array, moments: Float64Array) -> IndexArray:
 
 
 def _read_array(used: UsedRows, name: str, width: int) -> tuple[Float64Array, Keys]:
-    kept = used.rows_of(name)
-    table = (np.zeros(0, np.uint64) if kept is None else kept).reshape(-1, 1 + width)
+    table = used.read(name).reshape(-1, 1 + width)
     return table[:, 0].copy().view(np.float64), table[:, 1:]

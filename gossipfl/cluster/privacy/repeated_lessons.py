@@ -15,7 +15,7 @@ of these cases, whatever its value:
 5. It has a twin among the used lessons for its own target, under a former name of the machine.
 
 So a single lesson with coarse readings is new, because such readings truly recur.
-See twin_lessons.py for the lessons of other tasks.
+See twin_lessons.py for the lessons of other tasks, and logged_lessons.py for the rows of a log.
 """
 
 import math
@@ -25,7 +25,7 @@ from typing import Final
 import numpy as np
 from attrs import frozen
 
-from gossipfl.cluster.privacy import twin_lessons
+from gossipfl.cluster.privacy import logged_lessons, twin_lessons
 from gossipfl.cluster.privacy.batches.present import have_results
 from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
@@ -46,6 +46,7 @@ from gossipfl.data.dataset import Dataset, moments_of_rows
 from gossipfl.data.results.marks import Mark
 from gossipfl.data.row_keys import Keys, find_repeated_runs, first_equal, mixed
 from gossipfl.data.sampling.days import days_of_times
+from gossipfl.data.sampling.readings import Readings
 
 # A program teaches its stored rows within this time after a start.
 START_S: Final = 60.0
@@ -66,6 +67,7 @@ class LessonHistory:
     others: Sequence[Marks]
     start_s: float
     _records: PrivacyRecords
+    _readings: Readings | None
 
     @classmethod
     def read(
@@ -74,15 +76,16 @@ class LessonHistory:
         store: str,
         present: Mapping[float, Mark],
         neighbours: Collection[str] = (),
+        readings: Readings | None = None,
     ) -> LessonHistory:
         """See `Marks.read`.
 
         neighbours: the device's other machines. Any further one can be this one by a former name.
         """
         used = records.rows
-        stores = (name.removeprefix(LESSONS) for name in used.names(LESSONS))
-        stores = (name for name in stores if name != store and _machine_of(name) not in neighbours)
-        others = [Marks.read(used, name, {}) for name in stores]
+        names = used.names(LESSONS) + used.names(logged_lessons.LOG)
+        stores = sorted({name.partition(" ")[2] for name in names} - {store})
+        others = [Marks.read(used, x, {}) for x in stores if _machine_of(x) not in neighbours]
         marks = Marks.read(used, store, present)
         start_s = start_of(records.book.account)
         true_starts = (
@@ -90,11 +93,17 @@ class LessonHistory:
             for each in (marks, *others)
         )
         true_s = max((float(each.max()) for each in true_starts if each.size), default=start_s)
-        return cls(marks, others, max(start_s, true_s), records)
+        return cls(marks, others, max(start_s, true_s), records, readings)
 
     def keep(self, used: UsedRows) -> None:
         """Call it before a mechanism reads any of them. Raises StateError."""
+        _, arrays = self._find_doubles()
+        if not all(np.array_equal(used.read(name), array) for name, array in arrays.items()):
+            used.update(arrays)
         self.marks.keep(used)
+
+    def _find_doubles(self) -> tuple[Float64Array, dict[str, Keys]]:
+        return logged_lessons.find_doubles(self._records.rows, self.marks, self._readings)
 
     def find_originals(self) -> IndexArray:
         """i64[n]: the place of the lesson that each one repeats, or else its own."""
@@ -130,12 +139,13 @@ class LessonHistory:
         return np.asarray(is_earlier | np.isin(moments, self.find_repeated()))
 
     def find_repeated(self) -> Float64Array:
-        """The arrivals of all repetitions."""
+        """The moments of all repetitions, also of those in the log."""
         is_repeated = self.find_originals() < np.arange(len(self.marks))
-        return self.marks.arrivals[is_repeated | self._are_earlier() | self._are_renamed()]
+        is_repeated |= self._are_earlier() | self._are_renamed()
+        return np.union1d(self.marks.arrivals[is_repeated], self._find_doubles()[0])
 
     def find_twins(self, rows: Dataset, reader: str, *, by_time: bool = False) -> Float64Array:
-        """f64[m, others]: for any rows, the arrival of the twin that has spent most, or NaN.
+        """f64[m, k]: for any rows, the times of the twins that have spent most, or NaN.
 
         reader: that of this task's lines in the ledger.
         by_time: whether only stated times count, which are public.
@@ -150,10 +160,12 @@ class LessonHistory:
             twins[:-1, column] = np.append(other.arrivals, np.nan)[find_worst(searches, costs)]
         if rows.stamps is None or not self.others:
             return np.zeros((len(rows), 0))
-        return twins[find_places(own.arrivals, moments_of_rows(rows))]
+        others = self.others if self._readings else ()
+        logged = (logged_lessons.find_twins(self._records.rows, own, x, rows) for x in others)
+        return np.column_stack([twins[find_places(own.arrivals, moments_of_rows(rows))], *logged])
 
     def find_copies(self) -> Float64Array:
-        """The arrivals of the lessons that would bring a row into a second day, or a spent one.
+        """The moments of the copies that could bring a row into a second day, or a spent one.
 
         Privacy per day takes only these. A doubt would let one day change many others.
         """
@@ -168,7 +180,7 @@ class LessonHistory:
                 for asked, known in searches
             ]
             is_copy |= _are_of_other_days(own, other, np.min(firsts, axis=0))
-        return own.arrivals[is_copy]
+        return np.union1d(own.arrivals[is_copy], self._find_doubles()[0])
 
     def most_spent(self, entries: Sequence[Entry], read: Dataset) -> float:
         """The largest mu squared of a lesson, if these lines have read its repetitions too.

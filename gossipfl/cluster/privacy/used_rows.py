@@ -45,6 +45,10 @@ class UsedRows:
         """The sorted keys of a course's rows, or None if it is not known."""
         return self._courses.get(course)
 
+    def read(self, name: str) -> Keys:
+        """An array, which is empty if it is not known."""
+        return self._courses.get(name, np.zeros(0, np.uint64))
+
     def names(self, prefix: str) -> list[str]:
         return [name for name in self._courses if name.startswith(prefix)]
 

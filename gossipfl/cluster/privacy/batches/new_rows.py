@@ -106,15 +106,15 @@ class NewRows:
             note_first_rows(self._records, self.reader, rows.spans)
             self._note_early(rows)
         copies = np.union1d(self._find_copies(rows), rows.keys[rows.is_repetition])
-        if not np.isin(copies, self._read("copies")).all():
-            known = np.union1d(self._read("known"), copies)
-            self._write(known=known, copies=np.union1d(self._read("copies"), copies))
+        if not np.isin(copies, self.read("copies")).all():
+            known = np.union1d(self.read("known"), copies)
+            self._write(known=known, copies=np.union1d(self.read("copies"), copies))
         of_others = self._spent_elsewhere(rows)
         left = np.minimum(self.share, self._budget - of_others)
         # Readings may decide which rows are read, but neither the count nor the noise.
         public = np.where(self._repeat_held(rows), self.share, left)
         least = LEFT_SHARE_MIN * self.share
-        counted = (public >= least) & ~np.isin(rows.places, self._read("counted"))
+        counted = (public >= least) & ~np.isin(rows.places, self.read("counted"))
         beside_twins = self._budget - self._spent_with(rows, rows.public_twins)
         public = np.where(beside_twins >= least, np.minimum(public, beside_twins), public)
         cost = float(public[counted].min(initial=self.share))
@@ -133,8 +133,8 @@ class NewRows:
         """
         keys = rows.keys[batch.chosen]
         spare = np.setdiff1d(rows.keys[self._are_unused(rows)], keys)
-        counted = batch.counted | np.isin(rows.places, self._read("counted"))
-        of_all, of_usable = self._read("sizes").tolist() or (0, 0)
+        counted = batch.counted | np.isin(rows.places, self.read("counted"))
+        of_all, of_usable = self.read("sizes").tolist() or (0, 0)
         spent = np.array([self.most_spent(), batch.elsewhere])
         span = Traces(rows.spans).span_of(batch.counted | batch.chosen)
         kind = BATCH if keys.size else BLANK
@@ -155,31 +155,31 @@ class NewRows:
     def count_earlier(self, rows: Present) -> int:
         """The number of rows that count as spent in another ledger."""
         is_spent = self._cost(earlier_lines(self._records.book.account.entries), rows) > 0
-        return int(np.count_nonzero(is_spent & np.isin(rows.keys, self._read("early"))))
+        return int(np.count_nonzero(is_spent & np.isin(rows.keys, self.read("early"))))
 
     def follow_classes(self, classes: int) -> None:
         """With a new class, all rows count again, because blank ones can have it."""
         former = self._number("classes")
-        if former is not None and classes > former and self._read("counted").size:
-            sizes = self._read("sizes").tolist() or (0, 0)
+        if former is not None and classes > former and self.read("counted").size:
+            sizes = self.read("sizes").tolist() or (0, 0)
             self._write(counted=_NO_KEYS, sizes=_as_array(0, sizes[1]), classes=_as_array(classes))
         elif classes != former:
             self._write(classes=_as_array(classes))
 
     def weight(self, rows: int) -> int:
         """This public number of rows, without the blank share that noised sizes have shown."""
-        of_all, of_usable = self._read("sizes").tolist() or (0, 0)
+        of_all, of_usable = self.read("sizes").tolist() or (0, 0)
         return math.ceil(rows * min(1, of_usable / of_all)) if of_all else rows
 
     @property
     def size(self) -> int:
         """That of the newest batch."""
-        return self._number("size") or len(self._read("batch"))
+        return self._number("size") or len(self.read("batch"))
 
     @property
     def spent(self) -> tuple[float, float]:
         """See the array of this name."""
-        before, elsewhere = self._read("spent").view(np.float64).tolist() or (0.0, 0.0)
+        before, elsewhere = self.read("spent").view(np.float64).tolist() or (0.0, 0.0)
         return before, elsewhere
 
     def most_spent(self) -> float:
@@ -195,7 +195,7 @@ class NewRows:
         line = self._newest_line()
         if line is None:
             return None
-        return line, np.isin(rows.keys, self._read("batch")) & ~rows.is_blank
+        return line, np.isin(rows.keys, self.read("batch")) & ~rows.is_blank
 
     def _newest_line(self) -> int | None:
         line = self._number("line")
@@ -209,8 +209,8 @@ class NewRows:
         return lines is None or any(entry.course != REPORTS for entry in later)
 
     def _note_early(self, rows: Present) -> None:
-        known = self._read("known")
-        held = np.union1d(self._read("only_held"), np.setdiff1d(rows.held, known))
+        known = self.read("known")
+        held = np.union1d(self.read("only_held"), np.setdiff1d(rows.held, known))
         self._note_known(
             rows,
             rows.held,
@@ -221,36 +221,36 @@ class NewRows:
 
     def _repeat_held(self, rows: Present) -> Mask:
         """bool[n]: later rows that seem early only because a validation row has their readings."""
-        repeats = np.isin(rows.keys, self._read("only_held")) & ~rows.is_dated
+        repeats = np.isin(rows.keys, self.read("only_held")) & ~rows.is_dated
         return np.asarray(repeats & self._is_only_task)  # with several, all rows pay alike
 
     def _spare_after_lines(self) -> Keys:
         """An older copy of `privacy.rows` does not know what later batches have read."""
         later = self._records.book.account.entries[self._number("lines") :]
-        return _NO_KEYS if any(x.reader == self.reader for x in later) else self._read("spare")
+        return _NO_KEYS if any(x.reader == self.reader for x in later) else self.read("spare")
 
     def _note_known(self, rows: Present, held: Keys, **more: Keys) -> None:
         lines = _as_array(len(self._records.book.account.entries))
         if self._number("first") is None:
             more["first"] = lines
-        known = np.union1d(self._read("known"), np.concatenate([rows.keys, held]))
+        known = np.union1d(self.read("known"), np.concatenate([rows.keys, held]))
         self._write(known=known, witnesses=rows.keys, lines=lines, **more)
 
     def _follow_edit(self, rows: Present) -> None:
         """If a known row is gone, any other one can be its corrected form."""
-        witnesses = self._read("witnesses")
+        witnesses = self.read("witnesses")
         remains = np.isin(witnesses, np.concatenate([rows.keys, rows.held]))
         if remains.all():
             return
         places = np.flatnonzero(np.isin(rows.keys, witnesses))
         is_rolling = len(places) >= REMAINING_MIN and remains[remains.argmax() :].all()
         doubtful = rows.keys[: places[-1] + 1] if is_rolling else rows.keys
-        known = self._read("known")
+        known = self.read("known")
         suspects = np.append(doubtful, rows.held)
-        early = self._read("early")
+        early = self.read("early")
         if np.isin(witnesses[~remains], early).any():
             early = np.union1d(early, suspects)
-        counted = self._read("counted")
+        counted = self.read("counted")
         if counted.size:  # an edit begins no batch
             counted = np.union1d(counted, np.setdiff1d(doubtful, rows.keys[rows.is_dated]))
         self._write(
@@ -258,17 +258,17 @@ class NewRows:
             witnesses=doubtful,
             early=early,
             counted=counted,
-            spare=np.intersect1d(self._read("spare"), rows.keys[rows.is_dated]),
+            spare=np.intersect1d(self.read("spare"), rows.keys[rows.is_dated]),
         )
         if self._records.book.account.entries and not is_rolling:
             self.skipped += int(np.count_nonzero(~np.isin(rows.keys, known) & ~rows.is_dated))
 
     def _find_copies(self, rows: Present) -> Keys:
         """The keys of new rows that repeat known ones, as in a sorted or copied file."""
-        known = self._read("known")
+        known = self.read("known")
         is_known = np.isin(rows.keys, known)
         repeats = ~is_known & np.isin(rows.unnumbered, known)
-        is_original = is_known & ~rows.is_blank & ~np.isin(rows.keys, self._read("copies"))
+        is_original = is_known & ~rows.is_blank & ~np.isin(rows.keys, self.read("copies"))
         is_first = (rows.keys == rows.unnumbered)[is_original]
         distinct = is_first.mean() if is_first.size else 1.0
         fewer = min(is_known.sum(), np.count_nonzero(~is_known))
@@ -280,9 +280,9 @@ class NewRows:
         """bool[n]: the rows that no batch of this task can have read, and that copy no other."""
         entries = self._records.book.account.entries[self._number("first") :]
         batches = [entry for entry in entries if entry.reader == self.reader]
-        is_used = np.isin(rows.keys, self._read("known")) & (self._cost(batches, rows) > 0)
-        is_used &= ~np.isin(rows.keys, self._read("spare"))
-        return np.asarray(~is_used & ~np.isin(rows.keys, self._read("copies")))
+        is_used = np.isin(rows.keys, self.read("known")) & (self._cost(batches, rows) > 0)
+        is_used &= ~np.isin(rows.keys, self.read("spare"))
+        return np.asarray(~is_used & ~np.isin(rows.keys, self.read("copies")))
 
     def _spent_elsewhere(self, rows: Present) -> Float64Array:
         """f64[n], in all other lines than the batches of this task."""
@@ -294,7 +294,7 @@ class NewRows:
         of_later = rows.is_dated * self._cost(dated, rows)
         of_scales = [entry for entry in others if entry.span == ALWAYS and entry.course == SCALES]
         of_later += are_measured(self._records.rows, rows.spans) * self._cost(of_scales, rows)
-        return np.where(np.isin(rows.keys, self._read("early")), of_early, of_later)
+        return np.where(np.isin(rows.keys, self.read("early")), of_early, of_later)
 
     def _spent_with(self, rows: Present, twins: Float64Array | None) -> Float64Array:
         """Like `_spent_elsewhere`, for lessons together with these twins. 0 for all other rows."""
@@ -312,12 +312,11 @@ class NewRows:
     def _cost(self, entries: list[Entry], rows: Present) -> Float64Array:
         return spent_by(entries, self._records.rows, self.reader, Traces(rows.spans))
 
-    def _read(self, name: str) -> Keys:
-        keys = self._records.rows.rows_of(f"{self.reader} {name}")
-        return _NO_KEYS if keys is None else keys
+    def read(self, name: str) -> Keys:
+        return self._records.rows.read(f"{self.reader} {name}")
 
     def _number(self, name: str) -> int | None:
-        return next(map(int, self._read(name)), None)
+        return next(map(int, self.read(name)), None)
 
     def _write(self, **arrays: Keys) -> None:
         self._records.rows.update({f"{self.reader} {name}": x for name, x in arrays.items()})

@@ -1,4 +1,4 @@
-"""Adds the arrays that `privacy.rows` of releases 0.9 and 0.10 lacks.
+"""Adds the arrays that `privacy.rows` of releases 0.9 to 0.13 lacks.
 
 They are computed from the rows and lessons that the device has. So a job calls `migrate` when it
 has read these, under the lock of the ledger, and before it begins or resumes a batch. The ledger
@@ -18,6 +18,7 @@ from gossipfl.cluster.privacy.batches.new_rows import NewRows
 from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.ledger import ALWAYS, REPORTS
 from gossipfl.cluster.privacy.lesson_marks import FURTHER, LESSONS
+from gossipfl.cluster.privacy.logged_lessons import LOG
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.spending import Traces, spent_by
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
@@ -33,14 +34,16 @@ def migrate(
 ) -> None:
     """Completes the arrays of one task and of its machines. Raises StateError."""
     used = records.rows
-    known = _read(used, task, "known")
-    if known.size and not _read(used, task, "early").size:
+    known = task.read("known")
+    if known.size and not task.read("early").size:
         arrays = _find_arrays_of_batches(records, task, rows, machines)
         for history, _ in machines:
             history.keep(used)
         used.update({f"{task.reader} {name}": array for name, array in arrays.items()})
     for history, _ in machines:
         complete_marks(used, history)
+        if known.size and used.rows_of(LOG + history.marks.store) is None:
+            history.keep(used)
 
 
 def complete_marks(used: UsedRows, history: LessonHistory) -> None:
@@ -54,7 +57,7 @@ def _find_arrays_of_batches(
     records: PrivacyRecords, task: NewRows, rows: Present, machines: Sequence[Machine]
 ) -> dict[str, Keys]:
     """The arrays that release 0.9 lacks. `NewRows` describes them."""
-    known = _read(records.rows, task, "known")
+    known = task.read("known")
     # Blank rows are numbered too now, so equal readings can have other keys than before.
     is_shifted = np.isin(rows.unnumbered, rows.unnumbered[rows.is_blank])
     known = np.union1d(known, rows.keys[is_shifted & np.isin(rows.unnumbered, known)])
@@ -89,8 +92,3 @@ def _spent_by_repeated(records: PrivacyRecords, reader: str, machines: Sequence[
     lines = [evolve(x, span=first.span) if x.span == ALWAYS else x for x in entries]
     spent = (history.most_spent(lines, rows) for history, rows in machines if rows)
     return max(spent, default=0.0)
-
-
-def _read(used: UsedRows, task: NewRows, name: str) -> Keys:
-    keys = used.rows_of(f"{task.reader} {name}")
-    return np.zeros(0, np.uint64) if keys is None else keys
