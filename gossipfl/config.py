@@ -485,8 +485,11 @@ class NodeConfig(Sensitivity, FormatFields):
     lateness_interval_s: float = setting(
         0.0, "Seconds between measurements of the event loop's delay; 0 disables them.", ge(0)
     )
-    rounds: int = setting(
-        0, "Number of rounds after which the node exits. 0 disables this limit.", ge(0)
+    rounds: int | None = setting(
+        None,
+        "Number of rounds after which the node exits. 0 trains without end. Default: no end, but "
+        "a Flower project trains for its own number of rounds, and then only exchanges.",
+        optional(ge(0)),
     )
     stop_after: int = setting(
         0,

@@ -27,7 +27,7 @@ from gossipfl.adapters.ties import (
 from gossipfl.cluster.arrays import Array, ArrayLayout
 from gossipfl.common.arrays import Vector
 from gossipfl.errors import GossipFLError, StateError, TrainingFailed
-from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit, Metric
+from gossipfl.learning.learner import NOT_JUDGED, Evaluation, Fit, Metric, Trainings
 from gossipfl.protocol.wire.messages import SAMPLES_MAX
 
 VERSION: Final = 1
@@ -97,6 +97,7 @@ class ForeignLearner:
         self._trained_left_out: tuple[str, ...] = ()
         self._ties: Ties = {}
         self.samples = 0
+        self.trainings = Trainings()
         self.statistics_changes = 0
         self.pool = Pool()
         self._evaluated_pool = self.pool  # an export must have the scores that were shown
@@ -136,6 +137,7 @@ class ForeignLearner:
     def fit(self, parameters: Vector, correction: Vector) -> Fit:
         """One round of the app's training. Raises TrainingFailed."""
         vector, local, trained = self._train(parameters)
+        self.trainings.made += trained.samples > 0
         before = self.statistics()
         self._local = local
         self.samples = trained.samples

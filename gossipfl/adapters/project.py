@@ -36,6 +36,12 @@ NOISING: Final = re.compile(
 )
 # Its secure aggregation.
 MASKING: Final = re.compile(r"SecAgg(Plus)?Workflow|secagg(plus)?_mod")
+# Noise that a client adds itself, with Flower, Opacus or TensorFlow Privacy.
+OWN_NOISE: Final = re.compile(
+    r"LocalDpMod|PrivacyEngine|\w*DP\w*Optimizer|add_\w*gaussian_noise\w*"
+)
+# The mods whose absence exposes no update.
+DISPENSABLE: Final = re.compile(r"None|[\w.]*(secagg(plus)?|_size)_mod")
 # The rounds that are checked for values that cannot be computed.
 PROBED: Final = (1, 2, 10, 1000)
 
@@ -47,21 +53,25 @@ def _parse(source: str) -> ast.Module:
         return ast.parse("")
 
 
-def _find_names(source: str, pattern: re.Pattern[str]) -> str:
-    """Those names in the project of an app that match, for people, or "".
+def _read_nodes(source: str) -> list[ast.AST]:
+    """All syntax nodes of the project of an app. Its settings count as constants.
 
     Any project beside the app counts, because a client's class can be used without its ClientApp.
     """
     apps = [source]
     folders = []
-    names = set()
+    nodes: list[ast.AST] = []
     for path, table, components in _projects(source):
         apps += components.values()
         folders += [path.parent, path.parent / "src"]
-        names |= {x for x in _table(table, "config").values() if isinstance(x, str)}
+        nodes += map(ast.Constant, _table(table, "config").values())
     texts = _sources(*apps, folders=folders)
-    names |= {_name(node) for text in texts for node in ast.walk(_parse(text))}
-    used = sorted(filter(pattern.fullmatch, names))
+    return nodes + [node for text in texts for node in ast.walk(_parse(text))]
+
+
+def _find_names(source: str, pattern: re.Pattern[str]) -> str:
+    """Those names in the project of an app that match, for people, or ""."""
+    used = sorted(filter(pattern.fullmatch, {*map(_name, _read_nodes(source))}))
     return first_names(used, 5) if used else ""
 
 
@@ -90,6 +100,36 @@ def _refuse_noising(source: str) -> None:
         )
 
 
+def refuse_mods(source: str) -> None:
+    """Raises ConfigError if the project has mods, which a bare client lacks. Any can add noise."""
+    for node in _read_nodes(source):
+        match node:
+            case ast.keyword("mods", mods) | ast.Call(ast.Name("ClientApp"), [_, mods]):
+                for mod in map(ast.unparse, getattr(mods, "elts", [mods])):
+                    if not DISPENSABLE.fullmatch(mod):
+                        raise ConfigError(
+                            f"--numpy-client would not run the project's mod {mod:.80}, which can "
+                            "add noise for privacy. Name its ClientApp with --flower"
+                        )
+
+
+def plan_trainings(source: str, given: Settings, rounds: int | None) -> int | None:
+    """How often a node may train the app, or None for no limit. Raises ConfigError.
+
+    rounds: the value of --rounds. It ends the node anyway, but a kill makes it repeat rounds.
+    """
+    noise = _find_names(source, OWN_NOISE)
+    if rounds is not None:
+        return rounds if rounds and noise else None
+    planned = read_server(source, given).rounds()
+    if planned is None and noise:
+        raise ConfigError(
+            f"this app uses {noise}, so each round spends privacy budget, but no ServerApp shows "
+            "its number of rounds. Give that number with --rounds"
+        )
+    return planned
+
+
 class Server:
     """Finds the settings that a Flower app's server would send to its clients, and what else it
     does.
@@ -103,13 +143,24 @@ class Server:
     def __init__(self, source: str, run_config: Settings, given: Settings) -> None:
         self._tree = _parse(source)
         self._keywords = [x for x in ast.walk(self._tree) if isinstance(x, ast.keyword)]
-        self._run_config = run_config
+        self.run_config = run_config
         self._given = given
 
     def config(self, number: int, is_training: bool) -> Settings:
         """The computable settings of a round. Training and evaluation share them."""
         found = self._sent(number, is_training).items()
         return {name: x for name, x in found if isinstance(x, bool | int | float | str)}
+
+    def rounds(self) -> int | None:
+        """The number of rounds, or None unless the server has one run of a computable length."""
+        values = SourceValues(self._tree, self.run_config, 1)
+        numbers = [
+            values.value(node) if runs else None
+            for call in ast.walk(self._tree)
+            if (node := _num_rounds(call)) and (runs := values.runs(call)) is not False
+        ]
+        number = self._given.get("num_rounds", numbers[0] if len(numbers) == 1 else None)
+        return number if isinstance(number, int) and number > 0 else None
 
     def differences(self) -> Iterator[str]:
         """Sentences on all that the server would do, and that nodes do not."""
@@ -140,7 +191,7 @@ class Server:
     def _sent(self, number: int, is_training: bool) -> dict[str, Any]:
         """None stands for a value, or the record of a keyword, that cannot be computed."""
         found: dict[str, Any] = {}
-        values = SourceValues(self._tree, self._run_config, number)
+        values = SourceValues(self._tree, self.run_config, number)
         for name in (*EVALUATION, *TRAINING) if is_training else (*TRAINING, *EVALUATION):
             for node in (each.value for each in self._keywords if each.arg == name):
                 try:
@@ -172,6 +223,21 @@ def _name(node: ast.AST) -> str:
     return ""
 
 
+def _num_rounds(node: ast.AST) -> ast.AST | None:
+    """That argument of a `ServerConfig` or of a strategy's `start`, or else Flower's default."""
+    if not isinstance(node, ast.Call):
+        return None
+    named = {each.arg: each.value for each in node.keywords}
+    if _name(node.func) == "ServerConfig":
+        unnamed = [*node.args, ast.Constant(1)]
+    elif _name(node.func) == "start" and (node.args or named):  # that of a thread takes none
+        starred = [each for each in node.args if isinstance(each, ast.Starred)]
+        unnamed = [*starred, *node.args[2:], ast.Constant(3)]
+    else:
+        return None
+    return named.get("num_rounds") or named.get(None) or unnamed[0]  # None names **arguments
+
+
 def _is_one(node: ast.expr) -> bool:
     """A fraction of 1 lets all clients take part, as nodes do."""
     return isinstance(node, ast.Constant) and node.value == 1
@@ -192,19 +258,15 @@ def with_project_settings(source: str, context: NodeContext) -> NodeContext:
     """
     _refuse_other_package(source)
     _refuse_noising(source)
-    settings, server = _read_server(source, context.run_config)
-    return attrs.evolve(context, run_config=server.config(1, True) | settings, sent=server.config)
+    server = read_server(source, context.run_config)
+    run_config = server.config(1, True) | server.run_config
+    return attrs.evolve(context, run_config=run_config, sent=server.config)
 
 
-def server_differences(source: str, given: Settings) -> list[str]:
-    """See `Server.differences`. Raises ConfigError."""
-    return [*_read_server(source, given)[1].differences()]
-
-
-def _read_server(source: str, given: Settings) -> tuple[Settings, Server]:
+def read_server(source: str, given: Settings) -> Server:
+    """The server of the app's project. Raises ConfigError."""
     project = find_project(source)
-    settings = {**project.settings, **given}
-    return settings, Server(next(_sources(project.server), ""), settings, given)
+    return Server(next(_sources(project.server), ""), {**project.settings, **given}, given)
 
 
 def _refuse_other_package(source: str) -> None:

@@ -98,6 +98,8 @@ class SourceValues:
             case ast.Name(name), given if name in BUILT_IN and not node.keywords:
                 values = [*map(self.value, given)]
                 return None if None in values else BUILT_IN[name](*values)
+            case ast.Name("cast"), [_, value]:
+                return self.value(value)
             case ast.Attribute(owner, "get"), [key, *default]:
                 return self._entry(owner, key, next(iter(default), None))
             case ast.Name() as name, given if isinstance(found := self._definition(name), Function):
@@ -116,7 +118,7 @@ class SourceValues:
             return self.value(function.body)
         ends = [each for each in _own_nodes(function) if isinstance(each, ast.Return)]
         for end in ends:
-            if (runs := len(ends) == 1 or self._runs(end)) is not False:
+            if (runs := len(ends) == 1 or self.runs(end)) is not False:
                 return self.value(end.value) if runs else None
         return None
 
@@ -144,7 +146,7 @@ class SourceValues:
         for node in _own_nodes(self._scope(name)) if isinstance(value, dict) else ():
             match node:
                 case ast.Subscript(ast.Name(owner), key, ast.Store()) if owner == name.id:
-                    if (runs := self._precedes(node, name) and self._runs(node)) is not False:
+                    if (runs := self._precedes(node, name) and self.runs(node)) is not False:
                         stored = self.value(self._assigned(node)) if runs else None
                         value = value | {self.value(key): stored}
         return value
@@ -160,7 +162,7 @@ class SourceValues:
             if isinstance(each, ast.arg):
                 return self._arguments.get(each)
             is_earlier = scope is not own or self._precedes(each, name)
-            if (runs := len(bindings) == 1 or (is_earlier and self._runs(each))) is not False:
+            if (runs := len(bindings) == 1 or (is_earlier and self.runs(each))) is not False:
                 return self._assigned(each) if runs else None
         return None
 
@@ -176,7 +178,7 @@ class SourceValues:
         is_whole = isinstance(statement, ast.Assign | ast.AnnAssign | ast.FunctionDef)
         return not is_whole or statement.end_lineno < use.lineno
 
-    def _runs(self, node: ast.AST) -> bool | None:
+    def runs(self, node: ast.AST) -> bool | None:
         """Whether the conditions around a node hold. None in a loop, or if one is unknown."""
         while not isinstance(parent := self._parents[node], Function | ast.Module):
             if isinstance(parent, ast.For | ast.While | ast.Try | ast.Match):

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, frozen
 
+from gossipfl.adapters.context import NodeContext, Settings, parse_settings
 from gossipfl.common.options import flag_of
 from gossipfl.common.toml import setting
 from gossipfl.tasks.conflicts import explained, refuse
@@ -52,6 +53,11 @@ class AppSpec:
         """The option and the object of each app that is named."""
         return [(key, app) for key in APPS if (app := getattr(self, key)) is not None]
 
+    @property
+    def settings(self) -> Settings:
+        """The values of --run-config. Raises ConfigError."""
+        return parse_settings("--run-config", self.run_config)
+
     def protect(self, cluster: ClusterSpec) -> ClusterSpec:
         """These options, with secure aggregation if the app has Flower's. Raises ConfigError."""
         if not self.named:
@@ -81,7 +87,6 @@ class AppSpec:
             refuse("app", "model options", flag_of(option))
         if cluster.start not in (None, FROM_APP):
             refuse("app", "model start")
-        from gossipfl.adapters.context import NodeContext, parse_settings
         from gossipfl.adapters.first_weights import WeightSearch, starting_with
         from gossipfl.cluster.arrays import sum_statistics
         from gossipfl.cluster.foreign import ForeignManifest
@@ -90,7 +95,7 @@ class AppSpec:
         context = NodeContext(
             node_id=0,
             node_config=ONLY_NODE | parse_settings("--node-config", self.node_config),
-            run_config=parse_settings("--run-config", self.run_config),
+            run_config=self.settings,
         )
         framework = framework.replace("_", "-")
         search = WeightSearch(
@@ -99,7 +104,6 @@ class AppSpec:
             context=context,
             seed=seed,
             arrays=self.arrays,
-            may_train=not is_summed,
             say=_note,
         )
         named, specs = search.find(trained=cluster.start is not None)
@@ -126,10 +130,19 @@ class AppSpec:
 
     def differences(self) -> list[str]:
         """What the app's server would do, and nodes do not. Raises ConfigError."""
-        from gossipfl.adapters.context import parse_settings
-        from gossipfl.adapters.project import server_differences
+        from gossipfl.adapters.project import read_server
 
-        return server_differences(self.named[0][1], parse_settings("--run-config", self.run_config))
+        return [*read_server(self.named[0][1], self.settings).differences()]
+
+    def plan_swarm(self, rounds: int | None) -> tuple[int | None, list[str]]:
+        """The rounds of a swarm with this --rounds, and flags for its nodes. Raises ConfigError."""
+        from gossipfl.adapters.project import plan_trainings
+
+        planned = plan_trainings(self.named[0][1], self.settings, rounds)
+        if planned is None:
+            return rounds, ["--rounds", "0"]
+        # With --rounds, a node would exit before the swarm has its results.
+        return planned, ["--run-config", f"num_rounds={planned}"] if rounds else []
 
     def node_flags(self) -> tuple[str, ...]:
         """The options of `gossipfl node` that run this app."""

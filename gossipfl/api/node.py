@@ -23,6 +23,7 @@ from gossipfl.api.node_failure import NodeFailure
 from gossipfl.api.node_thread import NodeThread
 from gossipfl.api.readings import Readings, as_named
 from gossipfl.common.addresses import Addresses
+from gossipfl.common.conditions.language import FINISHED
 from gossipfl.common.json_records import to_json
 from gossipfl.common.machine_names import ONLY
 from gossipfl.common.options import keywords_in_errors, with_keywords
@@ -315,7 +316,7 @@ class Node:
         self.stop()
 
     def wait(self, rounds: int | None = None, timeout_s: float | None = None) -> None:
-        """Wait until the node has made this many rounds, or until it ends.
+        """Wait until the node has made this many rounds or all of its Flower project, or ends.
 
         Rounds of earlier starts count. Before the admission, each interval with a model does.
         Only for nodes in a thread.
@@ -323,7 +324,8 @@ class Node:
         """
         end_s = None if timeout_s is None else time.monotonic() + timeout_s
         while self._thread is not None and self._thread.is_alive():
-            if rounds is not None and self._made() >= rounds:
+            has_finished = self._agent and self._agent.context.progress.pause is FINISHED
+            if rounds is not None and (has_finished or self._made() >= rounds):
                 return
             if end_s is not None and time.monotonic() >= end_s:
                 raise TimeoutError(f"the node has taken longer than {timeout_s:g} s")

@@ -23,6 +23,7 @@ from gossipfl.cli.output.machine_status import (
 from gossipfl.cli.output.moments import describe_moment, name_zone
 from gossipfl.cli.output.plain import print_json
 from gossipfl.cli.support.watching import ask_node
+from gossipfl.common.conditions.language import FINISHED
 from gossipfl.common.durations import describe_duration
 from gossipfl.common.listing import count_of, join_names
 from gossipfl.common.paths import expand
@@ -478,6 +479,8 @@ def _state(status: NodeStatus) -> str:
         led = led.replace(", alone", "" if group.is_only else ", with too few other groups")
     if status.neighbours:
         led = led.replace(", alone", ", with too few neighbours")
+    if status.pause == FINISHED:
+        state = "finished training, and only exchanging models"
     state = {"following": "learning from others", "waiting": "waiting for rows"}.get(state, state)
     uptime = describe_duration(status.uptime_s)  # the rounds include those of earlier runs
     return f"{state}{led}, {status.job.rounds:,} rounds, up {uptime}"

@@ -70,7 +70,7 @@ class SwarmOptions:
         None,
         "Number of rounds of the slowest node after which the swarm stops. It stops earlier once "
         "the models stop improving, except with --privacy.  "
-        f"[default: {ROUNDS}, or {PRIVATE_SWARM_ROUNDS} with --privacy]",
+        f"[default: {ROUNDS}, the Flower project's, or {PRIVATE_SWARM_ROUNDS} with --privacy]",
         Within(1),
     )
     group_size: int | None = setting(
@@ -178,7 +178,6 @@ def command(
     treat_signals_as_ctrl_c()
     tolerate_lost_readers()
     raise_file_limit()
-    from gossipfl.cluster.foreign import ForeignManifest
     from gossipfl.cluster.groups import divide
     from gossipfl.data.readers.edge_file import read_topology
     from gossipfl.lab.studies.outputs import check_plot
@@ -200,6 +199,7 @@ def command(
     for note in app.notes():  # first, because a note can explain a conflict
         click.echo(f"note: {note}", err=True)
     cluster = app.protect(cluster)
+    rounds, app_flags = app.plan_swarm(options.rounds) if app.named else (options.rounds, [])
     _check_options(options, cluster, own)
     cluster = own.with_scheme(cluster)
     check({"swarm"} | (features_of(spec) & {"environment"}))
@@ -250,12 +250,12 @@ def command(
         else:
             swarm.link_by_topology(graph)
         is_private = work.manifest.promises_privacy  # it has a fixed number of steps
-        rounds = options.rounds or (PRIVATE_SWARM_ROUNDS if is_private else ROUNDS)
+        rounds = rounds or (PRIVATE_SWARM_ROUNDS if is_private else ROUNDS)
         convergence = Convergence(rounds if is_private else rounds // 2, rounds)
         flags = ["--interval-s", str(options.interval_s), "--seed", str(spec.seed), *own.flags]
-        if isinstance(work.manifest, ForeignManifest) and nodes > 1:
-            for member in swarm.members:  # a seed lacks this option
-                member.arguments += ["--settle-s", str(APP_SETTLE_S)]
+        if app.named:
+            for member in swarm.members:  # a seed lacks these options
+                member.arguments += ["--settle-s", str(APP_SETTLE_S), *app_flags]
         links = "groups" if cluster.secure_aggregation else options.topology or "random links"
         title = f"{nodes} nodes, {links}{' and a seed' if options.with_seed else ''}"
         result, views, _ = trio.run(

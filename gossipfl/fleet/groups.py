@@ -37,6 +37,7 @@ _STATES: Final = {
         "It refuses its group, which therefore does not train.",
         f"If it has trained in another group, the operator has to consent with {_REGROUP}.",
     ),
+    "finished": ("Its app has finished its rounds.", ""),
     "forming": ("Its group is getting ready.", ""),
     "waiting": (
         "Its group completes no round of secure aggregation, though all members answer.",
@@ -69,6 +70,7 @@ _REASONS: Final = {
         "is a gateway whose devices all sleep or are silent",
         "`gossipfl gateway status` on {} lists them.",
     ),
+    "finished": ("has made all rounds of its app", f"Give {{}} more with --rounds. {_LEAVE_OUT}"),
     "fails": ("cannot train", "`gossipfl journal` on {} has the error."),
     "silent": _SILENT,
     "disk": ("cannot write to its disk", "Make room on the disk of {}, or replace it."),

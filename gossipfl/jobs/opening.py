@@ -208,9 +208,12 @@ def _open_app(
     app = named_app(config, agreement)
     # Other nodes do not load the adapters.
     from gossipfl.adapters.frameworks import make_learner
-    from gossipfl.adapters.project import describe_masking
+    from gossipfl.adapters.project import describe_masking, plan_trainings
 
-    learner = make_learner(agreement, app, app_context(config, own_key))
+    context = app_context(config, own_key)
+    planned = plan_trainings(app, context.run_config, config.rounds)
+    learner = make_learner(agreement, app, context)
+    learner.trainings.planned = planned
     observer.emit("app.opened", app=app, framework=agreement.framework, rows=learner.samples)
     if note := describe_masking(app):
         observer.emit("app.summed", note=note)

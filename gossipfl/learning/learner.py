@@ -115,9 +115,27 @@ class Learner(Protocol):
         """Continue exactly from a snapshot. Raises StateError."""
 
 
+@attrs.define
+class Trainings:
+    """Counts the trainings of an app across restarts, because each can spend privacy budget.
+
+    planned: None for no end.  stored: the results of further ones must not leave the device.
+    """
+
+    planned: int | None = None
+    made: int = 0
+    stored: int = 0
+
+    @property
+    def are_over(self) -> bool:
+        return self.planned is not None and self.made >= self.planned
+
+
 @runtime_checkable
 class CountsRounds(Protocol):
     """A learner whose code expects numbered rounds, and an evaluation after each."""
+
+    trainings: Trainings
 
     def note_rounds(self, rounds: int) -> None:
         """Gets the number of complete rounds before each `fit` and `evaluate`."""

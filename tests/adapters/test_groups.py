@@ -227,7 +227,8 @@ async def test_each_sum_has_the_rows_and_the_same_round_of_every_app(
     assert all(len(set(rounds)) == 1 for _, rounds, _ in sums)
     numbers = [rounds[0] for _, rounds, _ in sums]
     assert numbers == sorted(numbers)
-    assert set(numbers) == set(range(1, numbers[-1] + 1))
+    made = {number for each in devices for number in client_of(each).rounds}
+    assert made == set(range(1, max(made) + 1))
 
 
 async def test_a_long_epoch_adds_no_rounds_to_the_others(autojump_clock, tmp_path):
@@ -311,9 +312,8 @@ def test_first_weights_are_not_the_result_of_a_training(tmp_path, monkeypatch):
     )
     monkeypatch.chdir(tmp_path)
     app = AppSpec(numpy_client="only_fit:Client")
-    assert app.manifest("lab", 0, ClusterSpec(), set()).initial()[0] > 36
     with pytest.raises(ConfigError, match="--arrays"):
-        app.manifest("lab", 0, ClusterSpec(secure_aggregation=True), set())
+        app.manifest("lab", 0, ClusterSpec(), set())
 
 
 MASKED = """

@@ -37,6 +37,9 @@ class Pause:
     until: str
 
 
+FINISHED: Final = Pause("the app has finished its rounds", "you give it more with --rounds")
+
+
 @frozen
 class Flag:
     """A value that has to be `wanted`."""

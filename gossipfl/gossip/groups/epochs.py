@@ -7,6 +7,7 @@ from attrs import evolve
 
 from gossipfl.cluster.foreign import ForeignManifest
 from gossipfl.errors import TrainingFailed
+from gossipfl.gossip.groups.roles import Delay
 from gossipfl.gossip.groups.rounds import GroupRounds
 from gossipfl.gossip.groups.service import ReleasedGroups
 from gossipfl.gossip.links.job_messages import Rollouts
@@ -15,16 +16,12 @@ from gossipfl.gossip.links.sharing import Sharing
 from gossipfl.gossip.loop.epochs import EpochRounds
 from gossipfl.gossip.loop.judge import Judge
 from gossipfl.gossip.mixing.model import NodeModel
-from gossipfl.learning.learner import CountsRounds
 from gossipfl.protocol.groups.census import Summary
 from gossipfl.protocol.groups.epochs import EpochSeat
 from gossipfl.protocol.groups.promise import Pledge, has_enough
 from gossipfl.protocol.wire.groups import SIZE_MIN
 from gossipfl.runtime.context import Context
-from gossipfl.runtime.state.saved import Kept
 
-# Name under which the store keeps the number of the group's epochs.
-EPOCHS: Final = "epochs"
 # An epoch takes far longer than an interval, so a group waits only after this time without a sum.
 PATIENCE_MIN_S: Final = 60.0
 # With --rounds, a node ends if no other device has linked to it within this time.
@@ -47,10 +44,7 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
         super().__init__(context, peers, model, releases, judge, sharing, track, None)
         assert isinstance(context.agreement, ForeignManifest)
         self._is_flower = context.agreement.framework == "flower"
-        self._journal = context.journal
         self._round.patience_s = max(self._round.patience_s, PATIENCE_MIN_S)
-        self._epochs: int = context.saved.kept.get(EPOCHS) or 0
-        self._measured_exchanges = 0
 
     async def _settle(self, settle_s: float) -> None:
         """Raises TrainingFailed if the node would wait for its --rounds for ever."""
@@ -67,6 +61,11 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
             "`gossipfl cluster invite`, or try the app with `gossipfl swarm 3`"
         )
 
+    def _rounds_done(self) -> int:
+        """No sum follows a member's last training, so --rounds ends the node then too."""
+        is_over = self._round.waits and Delay.FINISHED in self.group.delays()
+        return (self._config.rounds or 0) if is_over else super()._rounds_done()
+
     async def _run_round(self, nursery: trio.Nursery) -> None:
         self._nursery = nursery
         await super()._run_round(nursery)
@@ -80,9 +79,9 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
 
     async def _count_rows(self) -> None:
         """Only a training shows that the app has got rows."""
-        assert isinstance(self._learner, CountsRounds)
+        assert self._app is not None
         try:
-            await self._run_blocking(self._learner.try_out, self._replica.parameters.copy())
+            await self._run_blocking(self._app.try_out, self._replica.parameters.copy())
         except TrainingFailed as error:
             self._note_failure(error)
 
@@ -91,8 +90,9 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
         seat = self._round.seat
         is_host = self._round.host is not None
         if isinstance(seat, EpochSeat) and seat.epochs is not None:
-            self._epochs = seat.epochs + is_host  # a host's seat gets the sum with the next call
-            self._journal.put(Kept(EPOCHS, self._epochs))
+            epochs = seat.epochs + is_host  # a host's seat gets the sum with the next call
+            self._trainings.made = max(self._trainings.made, epochs)
+            await self._count_training()
         if is_host:  # it can have waited for this sum during several rounds
             self._begun_s = self._round.called_s
         hosts = self._candidates()
@@ -111,9 +111,8 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
         """A member counts only sums as rounds, because its rounds stand for epochs."""
         if self._round.seat is None or self._round.trains:
             await super()._end_round()
-        elif self._mixer.applied > self._measured_exchanges:
-            self._measured_exchanges = self._mixer.applied
-            await self._try_to_measure()
+        else:
+            await self._measure_news()
 
     def _note_activity(self, *, is_paused: bool) -> None:
         trains = self._round.trains and not any(self.group.delays())
@@ -124,10 +123,10 @@ class EpochGroupRounds(GroupRounds, EpochRounds):
             await super()._watch_chance()
 
     def _rounds_of_app(self) -> int:
-        return self._epochs
+        return self._trainings.made
 
     def _summary(self) -> Summary:
-        return evolve(super()._summary(), pledge=Pledge(self._epochs))
+        return evolve(super()._summary(), pledge=Pledge(self._trainings.made))
 
     @property
     def _held(self) -> int:

@@ -45,6 +45,7 @@ class Delay(IntEnum):
     DISK = 7
     NO_BOARDS = 8
     NO_BUDGET = 9
+    FINISHED = 10
 
 
 class Roles:

@@ -319,6 +319,8 @@ class GroupRounds(Rounds):
 
     def _delay(self) -> Delay:
         """Why the node sends no share now. One without content would leave a smaller group."""
+        if self._app is not None and self._app.trainings.are_over:
+            return Delay.FINISHED
         if self._boards is not None and not self._boards.is_awake:
             return Delay.NO_BOARDS
         if self._is_idle():
@@ -437,6 +439,7 @@ class GroupRounds(Rounds):
         except TrainingFailed as error:
             self._note_failure(error)
             return None
+        await self._count_training()
         await self._note_fit(fit)
         if not self._may_share():  # only its training shows how many rows an app has
             return None

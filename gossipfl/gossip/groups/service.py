@@ -395,6 +395,8 @@ class GroupService:
             state = "refused"
         elif self.round.seat is None:
             state = "other" if self._number else "none"
+        elif self.delay is Delay.FINISHED:
+            state = "finished"
         elif self.round.waits or (waits_for and (self.round.sums or self.terms.has_epochs)):
             state = "waiting"
         else:

@@ -12,6 +12,7 @@ from typing import Final
 
 import trio
 
+from gossipfl.common.conditions.language import FINISHED
 from gossipfl.errors import TrainingFailed
 from gossipfl.gossip.links.job_messages import Rollouts
 from gossipfl.gossip.links.mesh import Neighbour
@@ -37,7 +38,11 @@ from gossipfl.protocol.compression.scales import SCALE_MAX
 from gossipfl.protocol.gossip.epochs import EXCHANGES_MAX, EpochReplica
 from gossipfl.runtime.context import Context
 from gossipfl.runtime.flags import until_set
+from gossipfl.runtime.state.journal import RETRY_S
+from gossipfl.runtime.state.saved import Kept
 
+# Name under which the store keeps `Trainings.made`.
+EPOCHS: Final = "epochs"
 # Pauses vary by this share. With more, some nodes would make several epochs in one of another.
 PAUSE_SPREAD: Final = 0.25
 # A shorter interval is meant to limit the pace, and not to spare the device. So the time of a round
@@ -76,6 +81,16 @@ class EpochRounds(Rounds):
         self._divergence: str | None = None
         self._useless_rounds = 0
         self._is_useless = False
+        self._measured_exchanges = 0
+        self._journal = context.journal
+        assert self._app is not None
+        trainings = self._trainings = self._app.trainings
+        # Release 0.13 counted only in groups. Elsewhere, any round can have been a training.
+        uncounted = 0 if context.agreement.has_groups else self._replica.rounds
+        trainings.made = trainings.stored = context.saved.kept.get(EPOCHS, uncounted)
+        self._journal.put(Kept(EPOCHS, trainings.made, can_wait=True))
+        if trainings.planned is not None:  # the rounds that a kill has lost are not made again
+            self._replica.rounds = max(self._replica.rounds, trainings.made)
 
     async def _settle(self, settle_s: float) -> None:
         """Wait briefly for a first link, so that nodes that start together train together."""
@@ -98,6 +113,47 @@ class EpochRounds(Rounds):
         self._nursery = nursery
         self._has_spread = False
         await super()._run_round(nursery)
+
+    async def _learn(self) -> None:
+        """After the last training, the node only exchanges. These are no rounds."""
+        if not self._trainings.are_over:
+            await super()._learn()
+            return
+        self._replica.rested()
+        self._replica.fade(1.0)
+        if self._divergence is None and not self._until_finished.cancel_called:
+            self._replica.predict_with(None)  # only rounds would move the mean
+        await self._measure_news()
+
+    async def _measure_news(self) -> None:
+        if self._mixer.applied > self._measured_exchanges:
+            self._measured_exchanges = self._mixer.applied
+            await self._try_to_measure()
+
+    async def _count_training(self) -> None:
+        trainings = self._trainings
+        is_saved = trainings.planned is None or trainings.stored == trainings.made
+        self._journal.put(Kept(EPOCHS, trainings.made, can_wait=is_saved))
+        while not is_saved:
+            with trio.CancelScope(shield=True):  # a stop would lose a training that has counted
+                is_saved = await self._journal.save()
+            if not is_saved:
+                await trio.sleep(RETRY_S)
+        trainings.stored = trainings.made
+
+    def _rounds_of_app(self) -> int:
+        """Pauses must not move a schedule beyond its end."""
+        return self._replica.rounds if self._trainings.planned is None else self._trainings.made
+
+    def _note_pause(self) -> None:
+        progress = self._progress
+        if not self._trainings.are_over:
+            super()._note_pause()
+        elif progress.pause is not FINISHED:
+            self._note_activity(is_paused=True)
+            progress.pause = FINISHED
+            progress.state = "resting"
+            self._observer.emit("training.ended", reason=FINISHED.reason)
 
     async def _train(self) -> bool:
         self._replica.note_neighbours([peer.samples for peer in self._candidates()])

@@ -313,7 +313,7 @@ class Rounds:
         start = copy_vector(replica.start())
         correction = copy_vector(replica.correction())
         if self._app is not None:
-            self._app.note_rounds(replica.rounds)
+            self._app.note_rounds(self._rounds_of_app())
         is_brief = isinstance(self._learner, Trainer) and self._learner.is_brief
         run = run_inline if is_brief and has_threads(self._run_blocking) else self._run_blocking
         try:
@@ -322,6 +322,7 @@ class Rounds:
             replica.reuse.forget()
             self._note_failure(error)
             return False
+        await self._count_training()
         replica.reuse.forget()
         if self._rates.restored is not None:
             start = self._rates.restored
@@ -332,6 +333,9 @@ class Rounds:
         replica.trained(start, fit.parameters, self._learner.step_size)
         await self._note_fit(fit)
         return True
+
+    async def _count_training(self) -> None:
+        """Returns when the result of a training may leave the device."""
 
     def _note_failure(self, error: TrainingFailed) -> None:
         progress = self._progress

@@ -83,7 +83,8 @@ class StatisticsSharing:
 
     async def _answer(self, neighbour: Neighbour, link: _Link) -> None:
         learner = self._learner
-        if learner.statistics_changes - link.sent <= min(GAP_SHARE * link.sent, GAP_MAX):
+        is_early = learner.statistics_changes - link.sent <= min(GAP_SHARE * link.sent, GAP_MAX)
+        if is_early or learner.trainings.stored < learner.trainings.made:
             return
         own = self._borrowed
         if learner.samples:

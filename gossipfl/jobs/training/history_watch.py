@@ -41,7 +41,7 @@ async def watch_history(context: JobContext, model: NodeModel) -> None:
                     await trio.sleep(LOOK_S)
             fullest = sorted(counts, key=counts.__getitem__)[-MACHINES_MAX:]
             # After its last round, a node ends before a test would.
-            if not 0 < context.config.rounds <= model.rounds:
+            if not 0 < (context.config.rounds or 0) <= model.rounds:
                 await _test(context, manifest, inputs, fullest)
             due = count + min(count, GROWTH_ROWS)
             progress.tests_history = False

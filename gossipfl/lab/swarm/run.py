@@ -199,7 +199,7 @@ def _troubles(views: Sequence[View]) -> tuple[list[str], list[str]]:
 def _waits(view: View, *, has_epochs: bool) -> bool:
     """Such a node has no rounds until some group has trained. A long epoch is no reason to stop."""
     group = view.status.job.group
-    if group is None or group.state != "waiting":
+    if group is None or group.state not in ("waiting", "finished"):
         return False
     return not has_epochs or bool({*group.waits_for.values()} - {"silent"})
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
-from gossipfl.adapters.context import NodeContext, parse_settings
+from gossipfl.adapters.context import NodeContext
 from gossipfl.adapters.learner import guarded
 from gossipfl.adapters.loading import load
 from gossipfl.adapters.project import find_project
@@ -75,7 +75,7 @@ def _open_server(app: AppSpec, manifest: ForeignManifest) -> ServerScores | None
     project = find_project(client)
     if not project.server:
         return None
-    settings = {**project.settings, **parse_settings("--run-config", app.run_config)}
+    settings = {**project.settings, **app.settings}
     context = NodeContext(node_id=0, node_config={}, run_config=settings)
     try:
         evaluate = guarded("server", _find_evaluation, project.server, context)
