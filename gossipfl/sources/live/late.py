@@ -1,11 +1,14 @@
 """Keeps a target out of the present rows if its message is stamped with another time.
 
-The stamp is believed, unless the other sensors have the same delay, or it is always that of a zone.
+The stamp is believed, unless the other sensors have the same delay, or its sender's clock is wrong.
 """
 
+import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Final
+
+from attrs import define
 
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.time_units import HOUR_S
@@ -17,15 +20,25 @@ from gossipfl.sources.live.tracks import Track
 # Seconds that a message can take without being late, unless a row is longer.
 DELAY_S: Final = 10.0
 ZONE_OFFSET_MAX_S: Final = 14 * HOUR_S
+# The delay of a wrong clock can change by this, because some stamps have only minutes.
+SPREAD_S: Final = 60.0
+# An analyser is late by a few of its cycles. A steady delay of more cycles is a slow clock.
+CYCLES_MAX: Final = 10
+# A result is seldom corrected more often. Further values with one stamp show a stopped clock.
+CORRECTIONS_MAX: Final = 2
 WAITING_MAX: Final = 10_000
 # The column, the Unix time that it is for, and the value. None cancels the result.
 LateValue = tuple[str, float, float | str | None]
 
 
-def _zone_offset_s(delay_s: float) -> float:
-    """The whole hours of a delay that a wrong time zone can cause, or 0."""
-    offset_s = HOUR_S * round(delay_s / HOUR_S)
-    return offset_s if offset_s <= ZONE_OFFSET_MAX_S and abs(delay_s - offset_s) <= DELAY_S else 0.0
+@define
+class _Streak:
+    """A sender's messages with the delay or the stamp of the first.  changes: of `latest`."""
+
+    delay_s: float
+    stamp_s: float
+    latest: object
+    changes: int = 0
 
 
 def _stamp_s(track: Track) -> float:
@@ -46,7 +59,7 @@ class LateValues:
         self._targets: dict[str, Callable[[], Sequence[str]]] = {}
         self._waiting: dict[str, deque[LateValue]] = {}
         self._reported: set[tuple[str, bool]] = set()
-        self._offsets: dict[str, tuple[float, float]] = {}  # of each sensor, and since when
+        self._streaks: dict[str, _Streak] = {}
         self._late_s: float | None = None  # the stamp of the latest late target
         listener.subscribers.append(self._examine)
 
@@ -82,7 +95,9 @@ class LateValues:
         prompt_s = max(DELAY_S, self._listener.row_s)
         if track.delay_s - self._usual_delay_s(track) <= prompt_s:
             return
-        self._follow_zone(track, track.at_s)
+        is_known = track.lag_s and abs(track.delay_s - track.lag_s) <= SPREAD_S
+        is_wrong = self._shows_wrong_clock(track, track.at_s) or is_known
+        track.lag_s = track.delay_s if is_wrong and not track.is_sample else 0.0
         track.is_late = not track.lag_s
         self._report_once(track)
         if not track.is_late:
@@ -96,14 +111,23 @@ class LateValues:
         for queue, name in claims:
             queue.append((name, self._late_s, value))
 
-    def _follow_zone(self, track: Track, now_s: float) -> None:
-        """Updates `track.lag_s`. One result, or one batch, can be whole hours late by chance."""
-        offset_s = 0.0 if track.is_sample else _zone_offset_s(track.delay_s)
-        known_s, since_s = self._offsets.get(track.name, (None, now_s))
-        if offset_s != known_s:
-            self._offsets[track.name] = offset_s, now_s
-        has_lasted = offset_s == known_s and now_s - since_s > 2 * DELAY_S
-        track.lag_s = offset_s if has_lasted or offset_s == track.lag_s else 0.0
+    def _shows_wrong_clock(self, track: Track, now_s: float) -> bool:
+        stamp_s = _stamp_s(track)
+        message = stamp_s, track.value
+        streak = self._streaks.get(track.name)
+        is_steady = streak is not None and abs(track.delay_s - streak.delay_s) <= DELAY_S
+        if streak is None or not (is_steady or stamp_s == streak.stamp_s):
+            streak = self._streaks[track.name] = _Streak(track.delay_s, stamp_s, message)
+        streak.changes += message != streak.latest
+        streak.latest = message
+        lasted_s = now_s - (streak.stamp_s + streak.delay_s)
+        if lasted_s <= 2 * DELAY_S:  # the results of one batch look like either
+            return False
+        if not is_steady:
+            return streak.changes > CORRECTIONS_MAX
+        is_whole_hours = abs(math.remainder(track.delay_s, HOUR_S)) <= DELAY_S
+        is_zone = is_whole_hours and track.delay_s <= ZONE_OFFSET_MAX_S + DELAY_S
+        return is_zone or track.delay_s > CYCLES_MAX * lasted_s / streak.changes
 
     def _report_once(self, track: Track) -> None:
         if (track.name, track.is_late) in self._reported:
@@ -117,8 +141,8 @@ class LateValues:
             )
         else:
             sentence = (
-                f"{track.name} is always {stamped}, as in a wrong time zone, so it counts by "
-                "arrival; if it is a result for that earlier time, name the time sampled_at"
+                f"{track.name} is always {stamped}, as by a wrong clock, so it counts by arrival; "
+                "if it is a result for that earlier time, name the time sampled_at"
             )
         self._listener.on_notice(Notice("warning", "", sentence))
 

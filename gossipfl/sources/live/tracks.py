@@ -121,7 +121,7 @@ class Track:
     retained: the latest value that counted although it was not new.
     delay_s: seconds by which the latest reading is older than its arrival, by its own stamp.
     is_sample, is_invalid: see `Sensor`.
-    lag_s: the whole hours by which its sender is always late, as in a wrong time zone.
+    lag_s: the seconds by which its sender's clock is behind, or 0 if its stamps are believed.
     is_late: whether the latest reading is for earlier rows, as a target or in its message.
     code: the error code that the sensor sends now.
     own_codes: its only error codes, if `--missing` names it. NaN stands for none.

@@ -4,6 +4,7 @@ import json
 from types import SimpleNamespace
 
 import pytest
+import trio
 
 from gossipfl.sources.live.report import sensor_views
 from gossipfl.sources.live.rows import time_text
@@ -106,8 +107,8 @@ async def test_a_wrong_time_zone_counts_by_arrival_also_after_a_restart(
     [
         ("time", [3600, 4000, 3700, 5000, 3600]),
         ("time", [3600, 3660, 3720, 3780, 3840]),  # one result, repeated
-        ("time", [900] * 5),  # an analyser with a fixed cycle
-        ("time", [86_400] * 5),
+        ("time", [90] * 5),  # an analyser with a fixed cycle
+        ("time", [540] * 5),  # and one whose samples pass through a long pipe
         ("sampled_at", [3600] * 5),
     ],
 )
@@ -118,6 +119,57 @@ async def test_many_results_stay_late_and_the_status_says_so(rig, autojump_clock
         assert len(recorder.late.take("")) == 5
         assert any("earlier row" in view.text for view in sensor_views(recorder))
     assert not any(cells(rig.card, "lab.moisture"))
+
+
+async def report(rig, stamp_of, every_s, count, key="time"):
+    """A board sends a changing value. Returns whether each message was taken for a late result."""
+    are_late = []
+    async with rig.run() as recorder:
+        recorder.late.follow("", lambda: ["lab.moisture"])
+        for number in range(count):
+            publish(rig, "lab", **{key: stamp_of(rig.clock())}, moisture=20.5 + number % 7)
+            are_late.append(bool(recorder.late.take("")))
+            await trio.sleep(every_s)
+    return are_late
+
+
+CLOCKS = {
+    "nine days behind": lambda now_s: int(now_s) - 9 * 86_400 - 4321,
+    "years behind": lambda now_s: int(now_s) - 123_456_789,
+    "since 1970": lambda now_s: int(now_s - START_S) + 5,
+    "ahead": lambda now_s: int(now_s) + 4321,
+    "stopped": lambda _: START_S - 4321,
+    "with only minutes": lambda now_s: (now_s - 43_210) // 60 * 60,
+    "drifting": lambda now_s: int(now_s - 43_210 - (now_s - START_S) / 100),
+}
+
+
+@pytest.mark.parametrize(("every_s", "count"), [(1, 150), (15, 30), (600, 10)])
+@pytest.mark.parametrize("clock", CLOCKS)
+async def test_a_board_with_a_wrong_clock_labels_the_present_rows(
+    rig, autojump_clock, clock, every_s, count
+):
+    are_late = await report(rig, CLOCKS[clock], every_s, count)
+    assert not any(are_late[count // 2 :])
+    assert cells(rig.card, "lab.moisture")[-1]
+
+
+async def test_a_clock_may_be_minutes_behind_and_be_set_later(rig, autojump_clock):
+    def stamp_of(now_s):
+        return int(now_s) - (150, 7777, 0)[int(now_s - began_s) // 60]
+
+    began_s = rig.clock()
+    are_late = await report(rig, stamp_of, 1, 170)
+    assert not any(are_late[25:55] + are_late[85:])
+
+
+@pytest.mark.parametrize("clock", ["nine days behind", "stopped"])
+async def test_the_time_of_a_sample_is_always_believed(rig, autojump_clock, clock):
+    assert all(await report(rig, CLOCKS[clock], 15, 10, "sampled_at"))
+
+
+async def test_a_result_that_is_corrected_twice_stays_late(rig, autojump_clock):
+    assert all(await report(rig, CLOCKS["stopped"], 60, 3))
 
 
 async def test_a_batch_of_results_is_no_steady_lag(rig, autojump_clock):
