@@ -105,8 +105,7 @@ def _split(requests: list[Any], sizes: Sequence[int]) -> Iterator[slice]:
     """The batches, at least one.  sizes: the bytes of each request."""
     first = 0
     while (end := _find_limit(requests, sizes, first)) < len(requests):
-        # A batch ends between two lots if it can. A node remembers only the last part of a lot
-        # that was cut, so teaching it again would add duplicates.
+        # A batch ends between two lots if it can: only within a call may their results differ.
         ends = (place for place in range(end, first, -1) if not _continues_lot(requests, place))
         end = next(ends, end)
         yield slice(first, end)

@@ -31,6 +31,7 @@ class Result(NamedTuple):
     as_given: the fields of `AsGiven`. Empty for the lessons of release 0.10 and earlier.
     date_s: see `lesson_time.py`. None for the lessons of release 0.12 and earlier, whose stored
         readings are searched instead.
+    was_asked: whether its readings came with a question. False for release 0.13 and earlier.
     """
 
     since_s: float
@@ -44,11 +45,16 @@ class Result(NamedTuple):
     time_s: float | None = None
     as_given: tuple[int, ...] = ()
     date_s: float | None = None
+    was_asked: bool = False
 
     @property
     def key(self) -> Key:
         """A result replaces the one with the same key."""
         return self.since_s, self.until_s, self.id
+
+    @property
+    def size(self) -> int:
+        return sum(map(len, self.readings))
 
     @property
     def withdrawal(self) -> Result:

@@ -26,7 +26,7 @@ class TimedLessons:
     """The stored lessons in some stretches. One pass over the store serves a whole call.
 
     They are found by `lesson_time`. But deleting cannot be undone, so the moment of its call finds
-    no lesson with a doubtful date, and none for which its caller has an id.
+    no lesson with a doubtful date, and none that came with readings and an id, as stored rows do.
     """
 
     def __init__(
@@ -77,4 +77,5 @@ def _time_of(lesson: Result, zone: ZoneInfo | None) -> float:
     """The Unix time by which it is found, or NaN."""
     if (own_s := find_own_time(lesson, zone)) is not None:
         return own_s
-    return lesson.since_s if lesson.id.startswith((NAMELESS, OF_PAGE)) else math.nan
+    is_of_its_call = lesson.was_asked or lesson.id.startswith((NAMELESS, OF_PAGE))
+    return lesson.since_s if is_of_its_call else math.nan

@@ -20,6 +20,7 @@ from gossipfl.jobs.calls.lessons import (
     Wait,
     describe_misnamed,
     find_ignored,
+    find_lot,
     has_readings,
     mark_question,
     note_overflows,
@@ -41,8 +42,8 @@ from gossipfl.jobs.calls.requests import (
     read_truth,
 )
 from gossipfl.jobs.calls.stored_ids import StoredIds, refuse_for_disk
-from gossipfl.jobs.calls.times import find_time
-from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
+from gossipfl.jobs.calls.times import FoundTime, find_time
+from gossipfl.jobs.calls.waiting import Lots, WaitingIds
 from gossipfl.jobs.calls.with_model import WithModel
 from gossipfl.jobs.calls.without_model import WithoutModel
 from gossipfl.jobs.running import RunningJob
@@ -134,14 +135,14 @@ class Endpoint:
 
     def _read_offered(
         self, reader: Reader, jump: tuple[int, int], now_s: float, request: Document
-    ) -> Asked:
+    ) -> Result:
         question = read_question(request, reader.zone)
         read_inputs = partial(reader.check, question, now_s)
         try:
             return self._to_keep(question, read_inputs, reader.spelling, now_s, jump)
         except Refusal:  # it has been answered, so the model's own inputs are valid
             found = find_time(question, now_s, reader.zone)
-            return Asked(read_inputs(), now_s, reader.spelling, found.time_s, (), found.date_s)
+            return _make_request(question, found, read_inputs(), reader.spelling, now_s)
 
     async def predict(
         self, requests: Sequence[Any], *, is_quick: bool = False, may_teach: bool = True
@@ -218,7 +219,7 @@ class Endpoint:
         spelling: str,
         now_s: float,
         jump: tuple[int, int] | None = None,
-    ) -> Asked:
+    ) -> Result:
         """read_inputs: gives the readings that the model takes, if those are needed.
 
         jump: see `NodeStart.find_jump`. Default: the present one.
@@ -228,7 +229,7 @@ class Endpoint:
         rows = stage.rows_to_store(question, found, read_inputs)
         jump = jump or self._context.environment.start.find_jump(now_s)
         as_given = mark_question(question, rows[-1], stage.targets, stage.given.zone, jump)
-        return Asked(rows, now_s, spelling, found.time_s, as_given, found.date_s)
+        return _make_request(question, found, rows, spelling, now_s)._replace(as_given=as_given)
 
     async def learn(self, requests: Sequence[Any]) -> list[Document]:
         """Returns when the results are on the disk."""
@@ -285,7 +286,13 @@ class Endpoint:
     async def _learn(self, requests: Sequence[Any], ids: StoredIds) -> list[Document]:
         stage = self._stage
         waiting = await ids.open()
-        learnt = await ids.recall(requests)
+        asked = await ids.recall_waiting(requests)
+        results = {at: x for at, x in enumerate(requests) if not has_readings(x, stage.targets)}
+        known = {**await ids.recall(results.values()), **asked}
+        # A lot can be large, so it gets only the last of the results that a call has for it.
+        names = {at: str(x["id"]) for at, x in results.items() if x.keys() >= {"id", "value"}}
+        lasts = {name: at for at, name in names.items()}
+        followed = {at: lasts[name] for at, name in names.items() if at != lasts[name]}
         corrections = () if stage.has_log else requests
         timed = await ids.recall_timed(corrections, stage.zone)
         await stage.prepare(requests)
@@ -294,10 +301,15 @@ class Endpoint:
         remarks: dict[int, Remarks] = {}
         waiting.begin_call()
         for place, request in enumerate(requests):
+            if place in followed:
+                continue
             try:
-                lots[place], remarks[place] = self._read_results(request, waiting, learnt, timed)
+                lots[place], remarks[place] = self._read_results(request, waiting, known, timed)
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
+        named = [lots[at] for at in lots if at not in results and "id" in requests[at]]
+        for lot, lesson in zip(named, await ids.place([x[0] for x in named], asked), strict=True):
+            lot[0] = lesson
         joined = await stage.learn([result for lot in lots.values() for result in lot])
         for place, lot in lots.items():
             request = requests[place]
@@ -317,6 +329,10 @@ class Endpoint:
                     replies[place]["note"] = f"it is stored, and waits: {lack.reason}"
                 elif reason := joined.left_out.get(result.since_s, ""):
                     replies[place]["note"] = f"it is stored, but left out: {reason}. {LEFT_OUT}"
+        for place, last in followed.items():
+            replies[place] = {**replies[last]}
+            if "rows" in replies[last] and requests[place]["value"] != requests[last]["value"]:
+                replies[place]["overruled"] = True
         in_order = [replies[place] for place in range(len(requests))]
         note_overflows(in_order, joined.overflows)
         for overflow in joined.overflows:
@@ -324,33 +340,31 @@ class Endpoint:
         return in_order
 
     def _read_results(
-        self, request: Any, waiting: WaitingIds, learnt: Learnt, timed: TimedLessons
+        self, request: Any, waiting: WaitingIds, lots: Lots, timed: TimedLessons
     ) -> tuple[list[Result], Remarks]:
         stage = self._stage
         if stage.is_unnamed and isinstance(request.get("value", {}), dict):
             raise Refusal("value", NO_TARGET, UNAVAILABLE)
         targets = stage.targets
         if not has_readings(request, targets):
-            return self._find_results(request, waiting, learnt, timed), ([], "")
+            return self._find_results(request, lots, timed), ([], "")
         now_s = self._context.environment.wall_clock()
         question, value = read_lesson(request, targets, stage.given.zone)
         inputs = stage.read_inputs(question, now_s)
         asked = self._to_keep(question, inputs.copy, stage.spelling, now_s)
-        lot = stage.make_lessons([waiting.take(question.id, asked, learnt)], value, "readings")
-        ignored = find_ignored(question, asked.rows[-1], targets, stage.given)
+        lot = stage.make_lessons([waiting.take(asked)], value, "readings")
+        ignored = find_ignored(question, asked.readings[-1], targets, stage.given)
         try:
             note = describe_misnamed(question, stage.reader(), targets)
         except Refusal:  # no model knows any names yet
             note = ""
         return lot, (ignored, note)
 
-    def _find_results(
-        self, request: Any, waiting: WaitingIds, learnt: Learnt, timed: TimedLessons
-    ) -> list[Result]:
+    def _find_results(self, request: Any, lots: Lots, timed: TimedLessons) -> list[Result]:
         stage = self._stage
         truth = read_truth(request, stage.zone)
         if truth.id is not None:
-            return stage.make_lessons(waiting.find(str(truth.id), learnt), truth.value, "id")
+            return stage.make_lessons(find_lot(str(truth.id), lots), truth.value, "id")
         if stage.has_log:
             return [stage.make_timed(request, truth)]
         return stage.make_lessons(timed.find_stated(truth), truth.value, "time")
@@ -367,9 +381,10 @@ class Endpoint:
             try:
                 truth = read_truth(request, stage.zone)
                 if truth.id is not None:
-                    stored = waiting.find_learnt(str(truth.id), learnt)
+                    stored = learnt.get(str(truth.id), [])
                 else:
-                    stored = await stage.find_timed(truth)
+                    find = stage.stores[-1].find_within
+                    stored = await self._context.run_blocking(find, truth.since_s, truth.until_s)
                     stored += timed.find(truth)
                 meant = self._with_value(stored, truth.value)
             except Refusal as refusal:
@@ -407,3 +422,11 @@ class Endpoint:
 
     def close(self) -> None:
         self._stage.close()
+
+
+def _make_request(
+    question: Question, found: FoundTime, rows: list[Row], spelling: str, now_s: float
+) -> Result:
+    name = "" if question.id is None else str(question.id)
+    request = Result(now_s, now_s, (), id=name, readings=(*rows,), time_s=found.time_s)
+    return request._replace(spellings=(spelling,) if spelling else (), date_s=found.date_s)

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from datetime import tzinfo
 from functools import lru_cache
 from http import HTTPStatus
@@ -229,6 +229,17 @@ def _reading(value: object) -> Cell:
     if isinstance(value, int | float) and abs(value) <= NUMBER_MAX:
         return float(value)
     return None
+
+
+def find_lot(name: str, lots: Mapping[str, list[Result]]) -> list[Result]:
+    """The requests that get the result for an id."""
+    if name not in lots:
+        reason = "none of the requests that the node still keeps has it"
+        raise Refusal("id", f"{reason}: ask again with its readings", HTTPStatus.NOT_FOUND)
+    if lots[name][0].readings == ({},):  # the mark of release 0.8
+        reason = "it was asked with different readings: ask again with a new id"
+        raise Refusal("id", reason, HTTPStatus.CONFLICT)
+    return lots[name]
 
 
 def give_values(

@@ -1,6 +1,7 @@
 """Connects the `WaitingIds` of one machine with its store of lessons."""
 
 import threading
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from http import HTTPStatus
@@ -9,15 +10,19 @@ from zoneinfo import ZoneInfo
 
 import trio
 
+from gossipfl.data.results.matching import Key, Result
 from gossipfl.errors import StateError
 from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
-from gossipfl.jobs.calls.limits import Document, Refusal, is_id
-from gossipfl.jobs.calls.waiting import Asked, Learnt, WaitingIds
+from gossipfl.jobs.calls.limits import WAITING_READINGS_MAX, Document, Refusal, is_id
+from gossipfl.jobs.calls.repeats import Known, Repeats, by_keys, row_keys
+from gossipfl.jobs.calls.waiting import Lots, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.sources.lessons.results.store import ResultStore
 
 # Requests that other threads can queue. The node's thread then reads them all without a pause.
 OFFERED_MAX: Final = 200
+# Saves that have failed, and are tried again.
+UNWRITTEN_MAX: Final = 4
 NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "
     "the readings that are asked with it from now on"
@@ -32,12 +37,14 @@ class StoredIds:
         self._earlier = context.environment.earlier_requests
         self._store = store
         self._waiting: WaitingIds | None = None
+        self._repeats = Repeats(store)
+        self._unwritten = deque[tuple[list[Result], list[Key]]](maxlen=UNWRITTEN_MAX)
         self._turn = trio.Lock()
-        self._offered: list[tuple[Document, Callable[[Document], Asked]]] = []
+        self._offered: list[tuple[Document, Callable[[Document], Result]]] = []
         self._offering = threading.Lock()
         self._takes_offers = True
 
-    def offer(self, requests: list[Document], read: Callable[[Document], Asked]) -> bool:
+    def offer(self, requests: list[Document], read: Callable[[Document], Result]) -> bool:
         """Like `add`, in any thread. Returns False, with no effect, if they need `add`.
 
         That is so for an id that gets a new meaning, which has to be on the disk before the reply.
@@ -66,7 +73,7 @@ class StoredIds:
             self._offered = []
         for request, read in offered:
             with suppress(Refusal):  # its result is then refused, and names the id
-                waiting.add(str(request["id"]), read(request), {})
+                waiting.add(read(request), {})
 
     async def open(self) -> WaitingIds:
         if self._waiting is None:
@@ -85,15 +92,39 @@ class StoredIds:
         last_s = max(last_s, self._earlier.get(self._store.path, 0.0))
         return WaitingIds(self._store.read_requests(), lots, last_s)
 
-    async def recall(self, requests: Iterable[Any]) -> Learnt:
+    async def recall(self, requests: Iterable[Any]) -> Lots:
         """The lessons that the ids of these requests have. New ids need no look at the disk."""
-        waiting = await self.open()
-        ids = (request.get("id") for request in requests if isinstance(request, dict))
-        lots = waiting.find_stored(map(str, filter(is_id, ids)))
-        learnt: Learnt = await self._run_blocking(self._store.find_lots, lots) if lots else {}
-        return learnt
+        lots = (await self.open()).find_stored(_ids_of(requests))
+        return _by_id(await self._run_blocking(self._store.find_lots, lots) if lots else [])
 
-    async def add(self, questions: Sequence[tuple[Document, Asked]]) -> None:
+    async def recall_waiting(self, requests: Iterable[Any]) -> Lots:
+        """The questions that wait under the ids of these requests. Repeated ones count once."""
+        rows = (await self.open()).find_waiting(_ids_of(requests))
+        if lots := {x.id: x.lot_s for x in rows if x.since_s != x.lot_s or x.given_s}:
+            await self._save()
+            rows = await self._run_blocking(self._store.find_lots, lots, "requests") + rows
+        distinct: Known = {}
+        for row in rows:
+            distinct.setdefault(row_keys(row)[-1], row)
+        return _by_id(distinct.values())
+
+    async def _recall_repeated(self, requests: Sequence[Result], waiting: WaitingIds) -> Known:
+        if not requests:
+            return {}
+        async with self._turn:
+            lots = waiting.find_stored({request.id for request in requests})
+            known: Known = await self._run_blocking(self._repeats.find, requests, lots)
+        return known
+
+    async def place(self, lessons: Sequence[Result], asked: Lots) -> list[Result]:
+        """See `WaitingIds.place`.  asked: a lesson can complete one that is from this run."""
+        waiting = await self.open()
+        rows = (row for name in {x.id for x in lessons} for row in asked.get(name, ()))
+        known = by_keys(row for row in rows if row.since_s > waiting.earlier_s)
+        known |= await self._recall_repeated(lessons, waiting)
+        return [waiting.place(lesson, known) for lesson in lessons]
+
+    async def add(self, questions: Sequence[tuple[Document, Result]]) -> None:
         """Let questions wait under the ids of their replies, which can get a warning.
 
         It raises nothing, since the answers are right in any case.
@@ -106,16 +137,17 @@ class StoredIds:
             for reply, _ in questions:
                 _warn(reply, f"its id is not remembered: {error}")
             return
-        learnt: Learnt = {}
+        known: Known = {}
         with suppress(StateError):  # their ids then begin new lots
-            learnt = await self.recall(reply for reply, _ in questions)
-        is_reused = False
+            returning = [asked for _, asked in questions if not waiting.is_new(asked.id)]
+            known = await self._recall_repeated(returning, waiting)
+        is_reused = False  # after a power cut, its result would go to the former readings
         for reply, asked in questions:
-            reuse = waiting.add(str(reply["id"]), asked, learnt)
-            is_reused |= reuse is not None
-            if reuse is not None and reuse.is_of_earlier_run:
+            former_s = waiting.add(asked, known)
+            is_reused |= former_s is not None
+            if former_s is not None and former_s <= waiting.earlier_s:
                 _warn(reply, NEW_LOT)
-        if is_reused:  # after a power cut, its result would go to the former readings
+        if is_reused or waiting.piled > WAITING_READINGS_MAX:
             await self.save()
 
     async def recall_timed(self, requests: Iterable[Any], zone: ZoneInfo | None) -> TimedLessons:
@@ -128,14 +160,32 @@ class StoredIds:
 
     async def save(self) -> None:
         """Store the ids that wait. It raises nothing."""
+        with suppress(StateError):  # the journal reports it
+            await self._save()
+
+    async def _save(self) -> None:
         async with self._turn:
             if self._waiting is None:
                 return
             self._take_offered(self._waiting)
-            unsaved, ended = self._waiting.take_unsaved()
-            if unsaved or ended:
-                with trio.CancelScope(shield=True), suppress(StateError):  # the journal reports it
-                    await self._run_blocking(self._store.save_requests, unsaved, ended)
+            if any(changes := self._waiting.take_unsaved()):
+                self._unwritten.append(changes)
+            with trio.CancelScope(shield=True):
+                while self._unwritten:
+                    await self._run_blocking(self._store.save_requests, *self._unwritten[0])
+                    self._unwritten.popleft()
+
+
+def _ids_of(requests: Iterable[Any]) -> set[str]:
+    ids = (request.get("id") for request in requests if isinstance(request, dict))
+    return {*map(str, filter(is_id, ids))}
+
+
+def _by_id(rows: Iterable[Result]) -> Lots:
+    lots: dict[str, list[Result]] = {}
+    for row in rows:
+        lots.setdefault(row.id, []).append(row)
+    return lots
 
 
 def _warn(reply: Document, warning: str) -> None:

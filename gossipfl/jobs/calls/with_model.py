@@ -241,10 +241,6 @@ class WithModel:
                 return [with_numbers(row, question, read_inputs)]
         return read_inputs()
 
-    async def find_timed(self, truth: Truth) -> list[Result]:
-        assert self._late is not None
-        return await self._late.find_timed(truth.since_s, truth.until_s)
-
     async def withdraw(self, results: Sequence[Result]) -> None:
         assert self._late is not None
         await self._late.withdraw(results)

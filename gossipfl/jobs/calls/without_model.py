@@ -267,11 +267,6 @@ class WithoutModel:
             kind = "a class" if is_class else "a number"
             raise Refusal("value", f"must be {kind}, as in the first lesson", UNFIT)
 
-    async def find_timed(self, truth: Truth) -> list[Result]:
-        find = self._timed.store.find_within
-        found: list[Result] = await self._context.run_blocking(find, truth.since_s, truth.until_s)
-        return found
-
     async def learn(self, results: Sequence[Result]) -> Joined:
         joined = self._timed.join([result for result in results if not result.id])
         joined.rows.update({result.key for result in results if result.id})

@@ -83,12 +83,6 @@ class LateResults:
         """Returns when they have left the disk and the rows. Raises StateError."""
         await self._change(lambda known: known.withdraw(results))
 
-    async def find_timed(self, since_s: float, until_s: float) -> list["Result"]:
-        """The stored results for times within a stretch. Raises StateError."""
-        store = self.timed
-        found: list[Result] = await self._context.run_blocking(store.find_within, since_s, until_s)
-        return found
-
     async def follow_labels(self, labels: Sequence["Result"]) -> list[int]:
         """Replace the results that follow from labels. Returns the number of rows of each."""
         async with self._following:  # or a withdrawal could overtake its label

@@ -19,7 +19,7 @@ from gossipfl.data.results.matching import Result
 from gossipfl.jobs.calls.lessons import give_values, mark_question
 from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.requests import read_question
-from gossipfl.jobs.calls.waiting import Asked, WaitingIds
+from gossipfl.jobs.calls.waiting import WaitingIds
 from gossipfl.runtime.state.migrations.privacy_rows import complete_marks
 
 START_S = 1.8e9
@@ -39,8 +39,8 @@ class Program:
             if singly or place % BATCH_MAX == 0:
                 self._ids.begin_call()
             self.now_s += pause_s if singly else 1e-3
-            asked = Asked([row], self.now_s, time_s=since_s and since_s + place)
-            lesson = self._ids.take(place if ids else None, asked, {})
+            asked = Result(self.now_s, self.now_s, (), id=str(place) if ids else "", readings=[row])
+            lesson = self._ids.take(asked._replace(time_s=since_s and since_s + place))
             self.marks[lesson.since_s] = mark_of(lesson)
         return int(np.sum(~self.history().are_repeated(self.rows())[-len(rows) :]))
 

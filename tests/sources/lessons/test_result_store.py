@@ -151,7 +151,7 @@ def test_withdrawals_are_bounded_too(store, monkeypatch):
 
 
 def test_the_index_of_ids_follows_all_changes(store, monkeypatch):
-    monkeypatch.setattr(lot_index, "CHANGES_MAX", 7)
+    monkeypatch.setattr(lot_index, "BUCKETS", 3)
     later = lesson(9)._replace(id="1")
     store.append([lesson(1), lesson(2), lesson(3), later, lesson(3).withdrawal])
     index, last_s = store.read_lots()
@@ -165,7 +165,7 @@ def test_the_index_of_ids_follows_all_changes(store, monkeypatch):
             index.put(name, float(step))
         else:
             wanted.pop(name, None)
-            index.remove(name)
+            index.put(name, None)
 
 
 def test_a_changed_bit_loses_one_lesson_and_is_reported(store):
@@ -235,7 +235,7 @@ def read_stores(folder):
     with closing(open_lessons(folder / "lessons", folder / "results")) as lessons:
         with closing(open_timed(folder / "results", lessons)) as results:
             of_times = read_all(results)
-        return of_times, read_all(lessons), lessons.read_requests()
+        return of_times, read_all(lessons), [*lessons.read_requests()]
 
 
 def test_a_migration_survives_a_power_cut_at_any_step(former, folder, tmp_path, monkeypatch):

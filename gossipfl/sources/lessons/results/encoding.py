@@ -87,8 +87,8 @@ class Codec:
         rows = [(self._shorten(row, db), [*row.values()]) for row in result.readings]
         spellings = self._shorten(result.spellings, db)
         fields = result.values, result.given_s, result.units, rows, spellings, result.time_s
-        has_more = result.as_given or result.date_s is not None
-        body = pack((*fields, result.as_given, result.date_s) if has_more else fields)
+        further = result.as_given, result.date_s, result.was_asked
+        body = pack(fields if further == ((), None, False) else fields + further)
         name = encode_text(result.id)
         checksum = _checksum(name, result.until_s, result.since_s, body)
         return name, result.until_s, result.since_s, body, checksum
@@ -142,7 +142,7 @@ class Codec:
             (*readings,),
             spellings,
             time_s,
-            *further[:2],
+            *further[:3],
         )
 
 

@@ -1,68 +1,33 @@
 """Says which ids have lessons without a look at the disk, in 16 bytes for each."""
 
 import hashlib
-import math
-from array import array
-from bisect import bisect_left
-from collections.abc import Iterable
-from typing import Any, Final
+import struct
+from typing import Final
 
-import numpy as np
-from numpy.typing import NDArray
-
-from gossipfl.sources.lessons.results.encoding import encode_text
-
-# Changes that wait in a dict until they are sorted into the arrays.
-CHANGES_MAX: Final = 4096
+BUCKETS: Final = 1024
+_NUMBER: Final = struct.Struct("d")
 
 
 class LotIndex:
-    """`Result.lot_s` by id. It knows an id by a hash of 64 bits."""
+    """`Result.lot_s` by id, or another number by any key. It knows a key by a hash of 64 bits."""
 
-    def __init__(self, lots: Iterable[tuple[str, float]] = ()) -> None:
-        """lots: each id once."""
-        hashes = array("Q")
-        times = array("d")
-        for name, lot_s in lots:
-            hashes.append(_hash(name))
-            times.append(lot_s)
-        order = np.argsort(hashes)
-        # Hashes and times are one pair, because other threads read them during a merge.
-        self._sorted = _as_views(np.array(hashes, np.uint64)[order], np.array(times)[order])
-        self._changes: dict[int, float] = {}  # NaN removes an id
+    def __init__(self) -> None:
+        # Each hash is followed by its number. Buckets are immutable, so any thread can read them.
+        self._buckets = [b""] * BUCKETS
 
-    def get(self, name: str) -> float | None:
-        key = _hash(name)
-        lot_s = self._changes.get(key)
-        if lot_s is None:
-            hashes, times = self._sorted
-            place = bisect_left(hashes, key)
-            if place == len(hashes) or hashes[place] != key:
-                return None
-            lot_s = times[place]
-        return None if math.isnan(lot_s) else lot_s
+    def get(self, key: object) -> float | None:
+        place, hashed = _hash(key)
+        _, found, after = self._buckets[place].partition(hashed)
+        return _NUMBER.unpack_from(after)[0] if found else None
 
-    def put(self, name: str, lot_s: float) -> None:
-        self._changes[_hash(name)] = lot_s
-        if len(self._changes) >= CHANGES_MAX:
-            self._merge()
-
-    def remove(self, name: str) -> None:
-        self.put(name, math.nan)
-
-    def _merge(self) -> None:
-        hashes = np.concatenate([np.array([*self._changes], np.uint64), self._sorted[0]])
-        hashes, firsts = np.unique(hashes, return_index=True)
-        times = np.concatenate([[*self._changes.values()], self._sorted[1]])[firsts]
-        is_kept = ~np.isnan(times)
-        self._sorted = _as_views(hashes[is_kept], times[is_kept])
-        self._changes = {}
+    def put(self, key: object, number: float | None) -> None:
+        """None removes the key."""
+        place, hashed = _hash(key)
+        before, _, after = self._buckets[place].partition(hashed)
+        entry = b"" if number is None else hashed + _NUMBER.pack(number)
+        self._buckets[place] = before + entry + after[_NUMBER.size :]
 
 
-def _as_views(hashes: NDArray[np.uint64], times: NDArray[np.float64]) -> tuple[Any, Any]:
-    """For one id, `bisect` on these is quicker than a call of NumPy."""
-    return hashes.data, times.data
-
-
-def _hash(name: str) -> int:
-    return int.from_bytes(hashlib.blake2b(encode_text(name), digest_size=8).digest())
+def _hash(key: object) -> tuple[int, bytes]:
+    digest = hashlib.blake2b(repr(key).encode(), digest_size=10).digest()
+    return int.from_bytes(digest[8:]) % BUCKETS, digest[:8]

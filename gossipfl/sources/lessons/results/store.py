@@ -4,8 +4,6 @@ import math
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
-from itertools import groupby
-from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -33,6 +31,8 @@ PART: Final = 1000
 # or a list of this length, does not stay there.
 LOGGED_MAX: Final = 100
 _PRESENT: Final = "body IS NOT NULL"
+_IN_LOT: Final = "id = ? AND until_s = ?"
+_Rows = Sequence[tuple[Any, ...]]
 
 
 class Overflow(NamedTuple):
@@ -138,15 +138,9 @@ class ResultStore:
         before = f"SELECT number FROM results WHERE {_PRESENT} ORDER BY number DESC LIMIT 1"
         found = [] if newest is None else self._query(f"{before} OFFSET {newest}")
         last = found[0][0] if found else 0
-        query = f"SELECT number, {COLUMNS} FROM results WHERE number > ? AND {_PRESENT}"
-        while self._connection.exists:
-            with self._connection.reading() as db:
-                rows = db.execute(f"{query} ORDER BY number LIMIT {PART}", (last,)).fetchall()
-                results = self._decode(rows)
-            if not rows:
-                return
-            last = rows[-1][0]
-            yield results
+        while part := [*self._read(f"number > ? ORDER BY number LIMIT {PART}", [(last,)])]:
+            last = part[-1][0]
+            yield [result for _, result in part]
 
     def read_changes(self, after: int) -> Iterator[list[Change]]:
         """What was stored or withdrawn after this result of `count_changes`, in parts."""
@@ -183,21 +177,32 @@ class ResultStore:
         condition = "id = x'' AND until_s BETWEEN ? AND ? AND since_s >= ?"
         return self._select(condition, [(since_s, until_s, since_s)])
 
-    def find_lots(self, lots: Mapping[str, float]) -> dict[str, list[Result]]:
-        """The lessons of each id that have this `Result.lot_s`."""
-        arguments = [(encode_text(name), lot_s) for name, lot_s in lots.items()]
-        found: dict[str, list[Result]] = {}
-        for lesson in self._select("id = ? AND until_s = ?", arguments):
-            found.setdefault(lesson.id, []).append(lesson)
-        return found
+    def find_lots(self, lots: Mapping[str, float], table: str = "results") -> list[Result]:
+        """The lessons of each id that have this `Result.lot_s`, or else its "requests"."""
+        return self._select(f"{_IN_LOT} ORDER BY since_s", _encode_lots(lots), table)
+
+    def find_newest(self, lots: Mapping[str, float]) -> list[Result]:
+        """Like `find_lots`, with only one lesson of each."""
+        return self._select(f"{_IN_LOT} ORDER BY since_s DESC LIMIT 1", _encode_lots(lots))
+
+    def find_numbered(self, numbers: Iterable[float]) -> list[Result]:
+        return self._select("number = ?", [(number,) for number in numbers])
+
+    def read_named(self, names: Iterable[str]) -> Iterator[tuple[int, Result]]:
+        """All lessons of these ids, each with its `Change.number`."""
+        return self._read("id = ?", [(encode_text(name),) for name in names])
 
     def read_lots(self) -> tuple[LotIndex, float]:
         """The newest lot of each id, unless that is withdrawn, and the latest time of a lesson."""
+        lots = LotIndex()
         if not self._connection.exists:
-            return LotIndex(), 0.0
+            return lots, 0.0
+        query = f"SELECT id, until_s, {_PRESENT} FROM results ORDER BY 1, 2, 3"
         with self._connection.reading() as db:
-            (last_s,) = db.execute("SELECT max(since_s) FROM results").fetchone()
-            return LotIndex(_read_lots(db)), last_s or 0.0
+            for content, lot_s, is_present in db.execute(query):
+                if not (name := _as_name(content)).startswith(NAMELESS):
+                    lots.put(name, lot_s if is_present else None)
+            return lots, db.execute("SELECT max(since_s) FROM results").fetchone()[0] or 0.0
 
     def read_first_labels(self) -> list[Cell]:
         """The first two different ones among the first values of all results."""
@@ -209,19 +214,17 @@ class ResultStore:
         query = "SELECT 1 FROM results WHERE number > ? AND label IS NOT ? LIMIT 1"
         return not self._query(query, after, pack(label))
 
-    def read_requests(self) -> list[Result]:
+    def read_requests(self) -> Iterator[Result]:
         """Those that wait for their result, the newest last."""
-        if not self._connection.exists:
-            return []
-        with self._connection.reading() as db:
-            rows = db.execute(f"SELECT {COLUMNS} FROM requests ORDER BY number")
-            return [*filter(None, map(self._connection.codec.decode, rows))]
+        return (request for _, request in self._read("1 ORDER BY number", [()], "requests"))
 
-    def save_requests(self, new: Iterable[Result], ended: Iterable[Key]) -> None:
+    def save_requests(self, new: Sequence[Result], ended: Iterable[Key]) -> None:
+        """ended: each removes its whole lot."""
         with self._connection.writing() as db:
-            keys = map(tables.encode_key, ended)
-            db.executemany(f"DELETE FROM requests WHERE {tables.HAS_KEY}", keys)
+            lots = {(encode_text(name), lot_s) for _, lot_s, name in ended}
+            db.executemany(f"DELETE FROM requests WHERE {_IN_LOT}", lots)
             tables.put_requests(db, self._connection.codec, new)
+            tables.forget_requests(db, max((request.size for request in new), default=0))
 
     def _query(self, query: str, *arguments: object) -> list[Any]:
         if not self._connection.exists:
@@ -229,33 +232,26 @@ class ResultStore:
         with self._connection.reading() as db:
             return db.execute(query, arguments).fetchall()
 
-    def _select(self, condition: str, arguments: Sequence[tuple[Any, ...]]) -> list[Result]:
-        """The results that meet a condition with any of these arguments."""
+    def _select(self, condition: str, arguments: _Rows, table: str = "results") -> list[Result]:
+        return [result for _, result in self._read(condition, arguments, table)]
+
+    def _read(
+        self, condition: str, arguments: _Rows, table: str = "results"
+    ) -> Iterator[tuple[int, Result]]:
+        """The numbered results that meet a condition with any of these arguments."""
         if not (arguments and self._connection.exists):
-            return []
-        query = f"SELECT number, {COLUMNS} FROM results WHERE {_PRESENT} AND {condition}"
+            return
+        query = f"SELECT number, {COLUMNS} FROM {table} WHERE {_PRESENT} AND {condition}"
         with self._connection.reading() as db:
-            return self._decode(row for own in arguments for row in db.execute(query, own))
-
-    def _decode(self, rows: Iterable[Sequence[Any]]) -> list[Result]:
-        decode = self._connection.codec.decode
-        results = []
-        for row in rows:
-            result = decode(row[1:])
-            if result is None:
-                self._connection.suspect()
-            else:
-                results.append(result)
-        return results
+            for number, *row in (row for own in arguments for row in db.execute(query, own)):
+                if result := self._connection.codec.decode(row):
+                    yield number, result
+                else:
+                    self._connection.suspect()
 
 
-def _read_lots(db: sqlite3.Connection) -> Iterator[tuple[str, float]]:
-    query = f"SELECT id, until_s, {_PRESENT} FROM results ORDER BY id, until_s"
-    for content, rows in groupby(db.execute(query), itemgetter(0)):
-        _, lot_s, is_present = max(rows)
-        name = _as_name(content)
-        if is_present and not name.startswith(NAMELESS):
-            yield name, lot_s
+def _encode_lots(lots: Mapping[str, float]) -> _Rows:
+    return [(encode_text(name), lot_s) for name, lot_s in lots.items()]
 
 
 def _as_name(content: object) -> str:

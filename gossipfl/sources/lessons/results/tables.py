@@ -56,16 +56,15 @@ def put_result(db: sqlite3.Connection, codec: Codec, result: Result, tally: Tall
     query = f"SELECT arrival, readings, body IS NOT NULL, body IS NULL FROM results WHERE {HAS_KEY}"
     former = db.execute(query, key).fetchone()
     arrival, former_readings, was_kept, was_withdrawn = former or (number, 0, False, False)
-    readings = sum(map(len, result.readings))
     label = pack(result.values[0]) if result.values else None
     content = codec.encode(result, db) if result.values else (*key, None, None)
     db.execute(
         "REPLACE INTO results VALUES(?, ?, 0, ?, ?, ?, NULL, ?, ?, ?, ?, ?)",
-        (number, arrival, result.given_s, label, readings, *content),
+        (number, arrival, result.given_s, label, result.size, *content),
     )
     return Tally(
         kept=tally.kept - was_kept + bool(result.values),
-        readings=tally.readings - former_readings + readings,
+        readings=tally.readings - former_readings + result.size,
         withdrawn=tally.withdrawn - was_withdrawn + (not result.values),
         changes=number,
         given_s=max(tally.given_s, result.given_s),
@@ -93,6 +92,16 @@ def put_entries(db: sqlite3.Connection, codec: Codec, entries: Iterable[Result])
 def put_requests(db: sqlite3.Connection, codec: Codec, requests: Iterable[Result]) -> None:
     rows = [codec.encode(request, db) for request in requests]
     db.executemany(f"REPLACE INTO requests({COLUMNS}) VALUES(?, ?, ?, ?, ?)", rows)
+
+
+def forget_requests(db: sqlite3.Connection, size: int) -> None:
+    """The oldest, beyond the results that a store holds of this size. Each id keeps its newest."""
+    db.execute(
+        "DELETE FROM requests WHERE number <= "
+        "(SELECT number FROM requests ORDER BY number DESC LIMIT 1 OFFSET ?) "
+        "AND number NOT IN (SELECT max(number) FROM requests GROUP BY id)",
+        (min(RESULTS_KEPT, READINGS_KEPT // max(size, 1)),),
+    )
 
 
 def forget_withdrawals(db: sqlite3.Connection, tally: Tally) -> Tally:
