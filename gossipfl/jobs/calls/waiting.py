@@ -128,7 +128,7 @@ class WaitingIds:
             lesson = lesson._replace(until_s=self._taken[name])
         elif last and last.values == lesson.values and self._continues(lesson, last):
             lesson = lesson._replace(until_s=last.lot_s)
-        if lesson.lot_s >= (last_s or 0.0):  # an earlier lot gets no further rows
+        if former is None or lesson.lot_s >= (last_s or 0.0):  # an earlier lot gets no further rows
             self._taken.setdefault(name, lesson.lot_s)
         known.update(dict.fromkeys(keys, lesson))
         return lesson
