@@ -36,7 +36,7 @@ class Repeats:
     def __init__(self, store: ResultStore) -> None:
         self._store = store
         self._numbers = LotIndex()  # by `row_keys`. An id alone marks that its lessons are here.
-        self._begun = -math.inf
+        self._begun = math.inf  # the store's changes at the first entry
         self._followed = 0
 
     def find(self, requests: Sequence[Result], lots: Mapping[str, float]) -> Known:
@@ -44,7 +44,8 @@ class Repeats:
         changes = self._store.count_changes()
         if not 0 <= changes - self._begun <= RESULTS_KEPT:  # this limits the outdated entries
             self._numbers = LotIndex()
-            self._begun = self._followed = changes
+            self._begun = math.inf
+            self._followed = changes
         for part in self._store.read_changes(self._followed):
             self._followed = part[-1].number
             for number, lesson, _ in part:
@@ -52,6 +53,7 @@ class Repeats:
                     self._note(number, lesson)
         names = {request.id for request in requests if not self._numbers.get(request.id)}
         for number, lesson in self._store.read_named(names):
+            self._begun = min(self._begun, changes)
             self._note(number, lesson)
         keys = (key for each in requests for key in sought_keys(each, lots.get(each.id)))
         found = self._store.find_numbered(filter(None, map(self._numbers.get, keys)))

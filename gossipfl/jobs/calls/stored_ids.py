@@ -17,6 +17,7 @@ from gossipfl.jobs.calls.limits import WAITING_READINGS_MAX, Document, Refusal, 
 from gossipfl.jobs.calls.repeats import Known, Repeats, by_keys, row_keys
 from gossipfl.jobs.calls.waiting import Lots, WaitingIds
 from gossipfl.jobs.context import JobContext
+from gossipfl.runtime.locks import QuickLock
 from gossipfl.sources.lessons.results.store import ResultStore
 
 # Requests that other threads can queue. The node's thread then reads them all without a pause.
@@ -39,7 +40,7 @@ class StoredIds:
         self._waiting: WaitingIds | None = None
         self._repeats = Repeats(store)
         self._unwritten = deque[tuple[list[Result], list[Key]]](maxlen=UNWRITTEN_MAX)
-        self._turn = trio.Lock()
+        self._turn = QuickLock()
         self._offered: list[tuple[Document, Callable[[Document], Result]]] = []
         self._offering = threading.Lock()
         self._takes_offers = True
