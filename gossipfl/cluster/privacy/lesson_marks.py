@@ -75,7 +75,7 @@ class Marks:
         table[:, [*map(FIELDS.index, ("time", "written"))]] = 1000 * seconds[:, None]
         table[:, [*map(FIELDS.index, ("readings", "meant"))]] = hashes[:, None]
         table[:, FIELDS.index("is_fine")] = are_fine
-        spaced = np.arange(0, RUN_S * len(table), RUN_S, np.float64)
+        spaced = np.arange(0, RUN_S * len(table), RUN_S, dtype=np.float64)
         return cls("", spaced if arrivals is None else arrivals, table)
 
     def among(self, chosen: Mask) -> Marks:
