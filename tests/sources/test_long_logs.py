@@ -174,6 +174,21 @@ def test_a_column_is_an_input_if_it_is_filled_for_some_days_but_not_if_now_and_t
     assert "missing in" in survey_file(stray, FileFormat(sample=sampling))[2].reason
 
 
+@pytest.mark.parametrize("apart_s", [0, 1])
+def test_a_log_of_several_machines_keeps_a_column_that_is_filled_for_some_days(tmp_path, apart_s):
+    rng = np.random.default_rng(0)
+    lines = ["time,machine,heater,stray"]
+    for row in range(15_000):
+        step, machine = divmod(row, 3)
+        heater = heating(rng) if 7000 <= row < 8200 else ""
+        stray = heating(rng) if row % 13 == 0 else ""
+        lines.append(f"{START_S + 600 * step + apart_s * machine},{machine},{heater},{stray}")
+    (tmp_path / "log.csv").write_text("\n".join(lines))
+    *_, heater, stray = survey_file(tmp_path / "log.csv", FileFormat())
+    assert heater.is_input
+    assert "missing in" in stray.reason
+
+
 def test_the_magnitudes_of_many_columns_do_not_fill_a_sample(tmp_path, monkeypatch):
     monkeypatch.setattr(sample, "CELLS_MAX", 100 * LONG)
     monkeypatch.setattr(sample, "RARE_ROWS", 200)

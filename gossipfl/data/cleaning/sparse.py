@@ -5,7 +5,7 @@ from typing import Final
 
 import numpy as np
 
-from gossipfl.common.arrays import IndexArray
+from gossipfl.common.arrays import Float64Array, IndexArray
 from gossipfl.data.cleaning.timeline import join_clock
 from gossipfl.data.recipe import CLASS_ROWS_MIN
 from gossipfl.data.table import Column, Table
@@ -27,12 +27,18 @@ def stray_columns(table: Table, targets: Collection[str]) -> set[str]:
 def _with_spells(table: Table, names: set[str]) -> set[str]:
     """The columns of a log that are full enough for some days, such as a heater's in winter."""
     clock = join_clock(table)[1]
-    if clock is None or len(table) < SPELL_ROWS:
+    if clock is None or _count_readings(clock) < SPELL_ROWS:
         return set()
-    longest_s = SPELL_ROWS * np.nanmedian(np.diff(np.sort(clock.values))) / (1 - EMPTY_SHARE)
-    times = {name: np.sort(clock.values[~table.column(name).missing]) for name in names}
-    spans = {name: x[SPELL_ROWS - 1 :] - x[: 1 - SPELL_ROWS] for name, x in times.items()}
-    return {name for name in names if (spans[name] < longest_s).any()}
+    # The usual step would not do, because the rows of several machines can share their times.
+    longest_s = np.median(_spell_spans(clock.values)) / (1 - EMPTY_SHARE)
+    times = {name: clock.values[~table.column(name).missing] for name in names}
+    return {name for name in names if (_spell_spans(times[name]) < longest_s).any()}
+
+
+def _spell_spans(times: Float64Array) -> Float64Array:
+    """The seconds from each time to the last of the SPELL_ROWS that begin with it."""
+    ascending = np.sort(times[~np.isnan(times)])
+    return ascending[SPELL_ROWS - 1 :] - ascending[: 1 - SPELL_ROWS]
 
 
 def typical_columns(table: Table, targets: Collection[str]) -> set[str]:
