@@ -91,6 +91,44 @@ async def test_a_bad_release_stops_at_its_first_slice(autojump_clock, tmp_path, 
         assert stage["median_change"] < -0.3
 
 
+async def test_a_restart_keeps_a_passed_release_that_the_next_one_has_replaced(
+    autojump_clock, tmp_path
+):
+    cluster = idle_mesh(tmp_path)
+    async with cluster.open():
+        await cluster.start()
+        await cluster.devices[0].running.take_release(cluster.release(1, GOOD, QUICK))
+        await until(lambda: "passed" in phases(cluster), within_s=60)
+        slow = next(device for device in cluster.devices if released(device)["phase"] == "passed")
+        await slow.running.take_release(cluster.release(2, BAD, ENDLESS))
+        await cluster.stop(slow)
+        assert not slow.count("release.adopted")
+        await cluster.start(slow)
+        await until(lambda: in_use(cluster) == {1}, within_s=60)
+
+
+@pytest.mark.parametrize("was_off", [True, False])
+async def test_a_restart_keeps_a_take_back_that_the_next_release_has_replaced(
+    autojump_clock, tmp_path, was_off
+):
+    cluster = idle_mesh(tmp_path)
+    first, *_, last = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await first.running.take_release(cluster.release(1, GOOD, QUICK))
+        await until(lambda: in_use(cluster) == {1}, within_s=60)
+        if was_off:
+            await cluster.stop(last)
+        receiver = first if was_off else last
+        await receiver.running.take_release(cluster.withdrawal(2, 1))
+        await receiver.running.take_release(cluster.release(3, BAD, ENDLESS))
+        if not was_off:
+            await cluster.stop(last)
+        await trio.sleep(30)
+        await cluster.start(last)
+        await until(lambda: in_use(cluster) == {None}, within_s=60)
+
+
 async def test_a_release_completes_despite_restarts_and_absent_nodes(autojump_clock, tmp_path, rng):
     cluster = mesh(tmp_path, rng)
     late, *others = cluster.devices

@@ -211,7 +211,7 @@ class Distribution:
         if message.number > ours:
             return [Send(peer, self._known())]
         if message.number < ours:
-            return self._send_release(peer)
+            return self._send_missed_withdrawal(peer, message) + self._send_release(peer)
         state.whole |= message.whole
         state.note_known(message.digests, self._rollout.reports)
         return [*self._send_reports(peer, self._rollout.reports), *self._request_parts(now_s)]
@@ -267,6 +267,14 @@ class Distribution:
         self._fetch.forget()
         peers = [peer for peer in self._peers if peer != excluded]
         return [effect for peer in peers for effect in self._send_release(peer)]
+
+    def _send_missed_withdrawal(self, peer: Id, known: KnownRelease) -> list[Effect]:
+        """A neighbour that was off would otherwise go on using a release that is taken back."""
+        rollout = self._rollout
+        former = rollout.former and rollout.former.release
+        if former is None or not 0 < former.withdraws <= known.number < former.number:
+            return []
+        return [Send(peer, ReleaseUpdate(former.number, rollout.former_signed, (), former.subject))]
 
     def _send_release(self, peer: Id) -> list[Effect]:
         """Send our release, and all its reports."""

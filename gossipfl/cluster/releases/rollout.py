@@ -123,7 +123,7 @@ class Rollout[T]:
         reports.
     adopted: number of the release that was adopted last and not undone, or 0.
     former: the reports of the release that this one has replaced. Its verdict still holds, because
-        nodes learn of it and act on it at different times.
+        nodes learn of it and act on it at different times.  former_signed: that release.
     """
 
     def __init__(self, own: Id, bounds: Bounds[T]) -> None:
@@ -134,7 +134,8 @@ class Rollout[T]:
         self.adopted = 0
         self.reports: ReportTable  # only with a release
         self.former: ReportTable | None = None
-        self._former_model: T | None = None  # until it is adopted
+        self.former_signed = b""
+        self._former_content: Content | None = None  # until it is adopted
         self.comparison: Comparison | None = None
         self._since_s: float | None = None
         self._is_compared = False
@@ -150,10 +151,12 @@ class Rollout[T]:
             return False
         if self.release is not None and self._former_step() is None:
             self.former = self.reports
-            can_be_adopted = self.release.size > 0 and self.phase not in ("adopted", "rolled-back")
-            self._former_model = self.value() if can_be_adopted else None
+            self.former_signed = self.signed
+            is_over = self.phase in ("adopted", "rolled-back")
+            can_be_adopted = self.release.size > 0 and not is_over and self.value() is not None
+            self._former_content = self.content if can_be_adopted else None
         if self.former is not None and 0 < release.withdraws <= self.former.release.number:
-            self._former_model = None
+            self._former_content = None
         self.release = release
         self.signed = signed
         self.reports, self.content = ReportTable(release), Content(release, content)
@@ -255,8 +258,9 @@ class Rollout[T]:
 
     def to_adopt(self) -> tuple[int, T | None]:
         """The number and the value of the release that the step "adopt" is about."""
-        if self.former is not None and self._former_step() == "adopt":
-            return self.former.release.number, self._former_model
+        if self.former and self._former_content and self._former_step() == "adopt":
+            release = self.former.release
+            return release.number, self._bounds.read(release, self._former_content)
         return self.number, self.value()
 
     def _former_step(self) -> Step | None:
@@ -264,7 +268,7 @@ class Rollout[T]:
             return None
         if self._is_ended_by(self.former):
             return "undo"
-        is_due = self._former_model is not None and self.former.verdict == "passed"
+        is_due = self._former_content is not None and self.former.verdict == "passed"
         return "adopt" if is_due else None
 
     def _is_ended_by(self, reports: ReportTable) -> bool:
@@ -299,7 +303,7 @@ class Rollout[T]:
             self.adopted = resumed
             return
         self.adopted, _ = self.to_adopt()
-        self._former_model = None
+        self._former_content = None
 
     @property
     def _place(self) -> int:
@@ -313,6 +317,14 @@ class Rollout[T]:
         reports = tuple(report.signed for report in self.reports)
         comparison = (self.comparison.worse, self.comparison.change) if self.comparison else ()
         return self.signed, reports, self.reports.failed, self.adopted, self._is_final, comparison
+
+    def former_snapshot(self) -> tuple[tuple[Any, ...], bytes]:
+        """The same for the former release, and its model's bytes. Restore it before the newest."""
+        if self.former is None:
+            return (), b""
+        reports = tuple(report.signed for report in self.former)
+        content = self._former_content.encode() if self._former_content else b""
+        return (self.former_signed, reports, self.former.failed, self.adopted, False, ()), content
 
     def restore(
         self,

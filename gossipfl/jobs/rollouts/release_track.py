@@ -59,8 +59,7 @@ class Track[T]:
             context.rng,
         )
         self._reported = self._where()
-        self._kept = self._rollout.snapshot()
-        self._kept_content = self._rollout.content_bytes()
+        self._kept = self._to_keep()
         self._changed = trio.Event()
         self._nursery: trio.Nursery | None = None
         self._definitions = None if context.task else context.definitions
@@ -75,8 +74,10 @@ class Track[T]:
     def _restore(self, credentials: DeviceCredentials, saved: Saved) -> None:
         known = saved.kept.get(self.subject, ())
         content = saved.kept.get(f"{self.subject}-model", b"")
+        former, former_content = saved.kept.get(f"{self.subject}-former", ((), b""))
         read = credentials.read_release, credentials.read_report
         try:
+            self._rollout.restore(former, former_content, *read)
             self._rollout.restore(known, content, *read)
         except Untrusted as error:
             self._observer.emit(f"{self.subject}.refused", reason=str(error))
@@ -263,14 +264,17 @@ class Track[T]:
 
     def _keep(self) -> None:
         """Store what has changed."""
-        known = self._rollout.snapshot()
-        content = self._rollout.content_bytes()
-        if content != self._kept_content:
-            self._kept_content = content
-            self._journal.put(Kept(f"{self.subject}-model", content))
-        if known != self._kept:
-            self._kept = known
-            self._journal.put(Kept(self.subject, known))
+        for name, value in self._to_keep().items():
+            if value != self._kept[name]:
+                self._kept[name] = value
+                self._journal.put(Kept(name, value))
+
+    def _to_keep(self) -> dict[str, object]:
+        return {
+            f"{self.subject}-model": self._rollout.content_bytes(),
+            f"{self.subject}-former": self._rollout.former_snapshot(),
+            self.subject: self._rollout.snapshot(),
+        }
 
     def _perform(self, effects: Iterable[Effect]) -> None:
         """Start each effect in the background, so that one slow peer delays nothing else."""
