@@ -38,8 +38,8 @@ class Steering(Protocol):
     async def publish(self, model: str) -> str:
         """Release a model file of this computer, in the usual stages.  model: its path."""
 
-    async def roll_back(self) -> str:
-        """Withdraw the newest release of a model."""
+    async def roll_back(self, number: str) -> str:
+        """Withdraw this release of a model, or nothing if another one has to go first."""
 
 
 class Labelling(Protocol):

@@ -84,9 +84,16 @@ async def test_after_a_take_back_the_earlier_release_is_in_use_and_can_follow(sw
     with trio.fail_after(600):
         async with swarm.running(*FAST), open_browser() as tab, watching(swarm, tab):
             model = await train(swarm.directory, "high", 2)
-            for number in (1, 2):
-                await run("release", "publish", model, *plan, *options)
-                await see(tab, "#releases", f"Release {number} is in use: attic, bath")
+            await run("release", "publish", model, *plan, *options)
+            await see(tab, "#releases", "Release 1 is in use: attic, bath")
+            await tab.run(f"{element('#releases .grave')}.click()")
+            await see(tab, "dialog", "Take back release 1?")
+            await run("release", "publish", model, *plan, *options)
+            # The open dialog is about release 1, so it must not withdraw release 2.
+            await tab.run(f"{element('dialog .main')}.click()")
+            await see(tab, "dialog", "nothing was taken back")
+            await tab.press("Escape", 27)
+            await see(tab, "#releases", "Release 2 is in use: attic, bath")
             assert "takes release 2 back" in await run("release", "rollback", *options)
             state = "Release 1 is in use; release 2 was taken back by the operator: attic, bath"
             await see(tab, "#releases", state)

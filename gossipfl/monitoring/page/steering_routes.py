@@ -22,7 +22,7 @@ def change_route(change: Change, *keys: str) -> Handler:
 
 
 def steering_routes(steering: Steering) -> Routes:
-    """A table for `PageServer.serve`. Devices are named in the query."""
+    """A table for `PageServer.serve`. Devices and releases are named in the query."""
 
     async def publish(request: Request) -> Response:
         """The body is a model file."""
@@ -35,7 +35,7 @@ def steering_routes(steering: Steering) -> Routes:
         ("POST", "/revoke"): change_route(steering.revoke, "name"),
         ("POST", "/renew"): change_route(steering.renew, "name"),
         ("POST", "/publish"): publish,
-        ("POST", "/roll-back"): change_route(steering.roll_back),
+        ("POST", "/roll-back"): change_route(steering.roll_back, "name"),
     }
 
 

@@ -220,11 +220,11 @@ class AlreadyEnded(ConfigError):
 
 
 def withdraw_release(
-    operator: Operator, subject: int = MODEL, held: Collection[HeldRelease] = ()
+    operator: Operator, subject: int = MODEL, held: Collection[HeldRelease] = (), meant: str = ""
 ) -> bytes:
     """The file that ends a release, see `to_take_back`. Raises ConfigError if there is none.
 
-    held: what the devices have.
+    held: what the devices have.  meant: the number that the operator has confirmed, if any.
     """
     manifest_id = operator.manifest.id
 
@@ -235,6 +235,8 @@ def withdraw_release(
         ended = to_take_back(HeldRelease(newest.number, phase, withdraws=newest.withdraws), held)
         if newest.withdraws and not ended:
             raise ConfigError(f"release {newest.withdraws} is already withdrawn")
+        if meant not in ("", str(ended or newest.number)):
+            raise ConfigError("the releases have changed meanwhile, so nothing was taken back")
         former = newest.former if newest.manifest_id == manifest_id else _undone(operator, newest)
         made = Release(
             number=number,

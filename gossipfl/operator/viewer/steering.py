@@ -92,10 +92,10 @@ class OperatorSteering:
 
         return await self._release(compose, "Release {number} is on its way to the first devices.")
 
-    async def roll_back(self) -> str:
-        """Withdraw a release of a model, see `to_take_back`."""
+    async def roll_back(self, number: str) -> str:
+        """Withdraw this release of a model, if it is still that of `to_take_back`."""
         held = [each.held for each in self._viewer.links.receipts().members if each.held]
-        compose = partial(withdraw_release, self._operator, held=held)
+        compose = partial(withdraw_release, self._operator, held=held, meant=number)
         return await self._release(compose, "Release {withdraws} is withdrawn.")
 
     async def _release(self, compose: Callable[[], bytes], done: str) -> str:

@@ -89,8 +89,8 @@ class Recorder:
     async def publish(self, model: str) -> str:
         return self._note(f"publish {await trio.Path(model).read_text()}")
 
-    async def roll_back(self) -> str:
-        return self._note("roll back")
+    async def roll_back(self, number: str) -> str:
+        return self._note(f"roll back {number}")
 
     def _note(self, call: str) -> str:
         self.calls.append(call)

@@ -154,7 +154,7 @@ async def test_changes_are_answered_with_a_sentence() -> None:
         assert await post("/revoke?name=lost") == (409, "lost is no device of this cluster\n")
         assert await post("/renew?name=bath") == (200, "Done: renew bath.\n")
         assert await post("/publish", b"model") == (200, "Done: publish model.\n")
-        assert await post("/roll-back") == (200, "Done: roll back.\n")
+        assert await post("/roll-back?name=6") == (200, "Done: roll back 6.\n")
         assert (await ask(port, "/revoke?name=attic")).status == 405
 
 

@@ -79,6 +79,7 @@ const withdrawal = (number) => ({
   action: "Take back",
   isGrave: true,
   path: "roll-back",
+  name: number,
 });
 
 /** Explains a change. The server's answer takes the place of the explanation. */
