@@ -19,7 +19,6 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.vocabulary.privacy import is_coordinate
 from gossipfl.data.cells.opaque_texts import known_form
-from gossipfl.data.cells.words import find_name
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.basis import ExampleScale
 from gossipfl.data.transforms.constants import is_constant
@@ -47,7 +46,7 @@ def translate(model: TrainedModel, new: Manifest) -> TrainedModel | None:
         layers[0] = _first_layer(model, manifest, layers[0])
     last = carrying.as_rows(layers[-1], old.model().outputs)
     layers[-1] = carrying.last_layer(old, manifest, last)
-    scale = _translate_scale(model, manifest, places)
+    scale = model.scale and translate_scale(model.scale, old, manifest)
     return TrainedModel(manifest, np.concatenate(layers), scale, temperature=model.temperature)
 
 
@@ -64,11 +63,10 @@ def without_history[Model: UsableModel](model: Model) -> Model:
     return cast("Model", evolve(single, known=model.known, experience=experience))
 
 
-def without_local_columns(model: TrainedModel, kept: Sequence[str] = ()) -> TrainedModel:
+def without_local_columns(model: TrainedModel) -> TrainedModel:
     """Without the columns with too many texts, and the positions that hardly moved in its rows.
 
-    Their scales and pieces would show all members where the device is.
-    kept: the positions that stay. Raises ConfigError.
+    Their scales and pieces would show all members where the device is. Raises ConfigError.
     """
     schema = model.manifest.schema
     if model.scale is None or schema.windowing.rows > 1:
@@ -77,7 +75,7 @@ def without_local_columns(model: TrainedModel, kept: Sequence[str] = ()) -> Trai
     deviations = np.where(inverses == 1, 0.0, 1 / inverses)  # a constant input keeps its unit
     rules = schema.named_rules
     for (name, rule), (place, *_) in zip([*rules.items()], schema.places, strict=False):
-        is_secret = rule.kind == "number" and is_coordinate(name) and not find_name(name, kept)
+        is_secret = rule.kind == "number" and is_coordinate(name)
         mean = model.scale.mean[place] + rule.offset
         is_fixed = is_secret and is_constant(mean, deviations[place], is_coordinate=True)
         if is_fixed or rule.is_local or name in schema.machine_columns:
@@ -135,12 +133,11 @@ def _translate_manifest(old: Manifest, new: Manifest, places: IndexArray) -> Man
     )
 
 
-def _translate_scale(model: TrainedModel, new: Manifest, places: IndexArray) -> Scale | None:
-    scale = model.scale
-    if scale is None:
-        return None
-    places = places[: new.groups]
-    shifts = _shifts(model.manifest.schema, new.schema, places)
+def translate_scale(scale: Scale, old: Manifest, new: Manifest) -> Scale:
+    """The scale for the inputs of `new`. It is the identity for those that `old` lacks."""
+    names = new.schema.names[: new.groups]
+    places = carrying.find_places(carrying.continued_names(old, new), names)
+    shifts = _shifts(old.schema, new.schema, places)
     mean = np.add(_take(scale.mean.tolist(), places, 0.0), shifts)
     inverse = _take(scale.inverse_deviation.tolist(), places, 1.0)
     return Scale(mean=mean.astype(np.float32), inverse_deviation=np.array(inverse, np.float32))

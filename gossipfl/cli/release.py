@@ -18,7 +18,6 @@ from gossipfl.cli.support import delivering
 from gossipfl.cli.support.lazy import Group
 from gossipfl.cli.support.watching import ask_node, ask_viewer, watch_state
 from gossipfl.cluster.groups import USUAL_SIZE, Groups
-from gossipfl.cluster.manifest import Manifest
 from gossipfl.cluster.releases.publishing import Plan
 from gossipfl.common.listing import count_of
 from gossipfl.common.paths import expand
@@ -129,14 +128,14 @@ def publish(
 ) -> None:
     """Sign the model file MODEL, or training settings, for all devices of the cluster.
 
-    The model must have the same columns, classes and layers as the cluster's. It can come from
-    other rows. Settings that the file does not name are those of the cluster's definition.
+    The model is converted to the cluster's inputs, and refused if that changes its answers.
+    Settings that the file does not name are those of the cluster's definition.
 
     The command sends it to the devices. If none answers, copy the written file to one of them, as
     ~/.gossipfl/node/release, or into the directory of its --state.
     """
+    from gossipfl.cli.support.devices import Devices
     from gossipfl.exports.model_files import read_model_file
-    from gossipfl.operator.releases.differences import loses_history
     from gossipfl.operator.releases.publishing import (
         read_changes,
         release_model,
@@ -158,12 +157,10 @@ def publish(
     else:
         assert model is not None
         trained = read_model_file(model)
-        file = release_model(operator, trained, plan)
-        assert isinstance(operator.manifest, Manifest)
-        if loses_history(trained.manifest.schema, operator.manifest.schema):
-            click.echo(
-                "The cluster lacks the model's running means: it answers as for single rows."
-            )
+        needs_scale = operator.manifest.pools_statistics and not running_member(operator)
+        is_told = needs_scale and delivering.catch_up(operator, flags)
+        offers = Devices(operator, flags).offers() if is_told else {}
+        file = release_model(operator, trained, plan, offers)
     subject = SETTINGS if settings else MODEL
     newest = operator.newest_release(subject)
     assert newest is not None

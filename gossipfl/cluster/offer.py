@@ -8,7 +8,9 @@ from typing import Any, Final, get_args
 
 import attrs
 import msgpack
+import numpy as np
 
+from gossipfl.common.arrays import pack_floats, unpack_floats
 from gossipfl.data.cells.opaque_texts import is_opaque
 from gossipfl.data.cells.units import find_unit
 from gossipfl.data.kinds import KINDS
@@ -22,6 +24,7 @@ from gossipfl.data.schema_inference.outline import (
     Range,
     is_word,
 )
+from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.protocol.security.authority import Authority
 from gossipfl.protocol.security.signed import open_signed
@@ -44,7 +47,7 @@ TARGETS_KIND: Final = "targets"
 def encode_offer(outline: Outline, most: int = BYTES_MAX, shares: bytes = b"") -> bytes:
     """At most `most` bytes. Columns that do not fit are left out, those without readings first.
 
-    shares: an encoded `RangeState` of at most SHARES_MAX bytes.
+    shares: at most SHARES_MAX bytes: an encoded `RangeState`, or in a plain offer `pack_scale`.
     """
     offered = _representatives(outline.machines)
     machines = {
@@ -55,11 +58,11 @@ def encode_offer(outline: Outline, most: int = BYTES_MAX, shares: bytes = b"") -
     columns = [*{e.name: e for e in outline.columns if is_word(e.name, NAME_MAX)}.values()]
     columns = sorted(columns, key=lambda each: each.form == "empty")[:COLUMNS_MAX]
     length = BARE_FIELDS if outline.is_bare else FIELDS
-    of_bare = (True, shares, True) if outline.hides_keys else (True, shares)
+    more = (outline.is_bare, shares, True) if outline.hides_keys else (outline.is_bare, shares)
     while True:
         rows = [attrs.astuple(each)[:length] for each in columns]
         fields = outline.rows, outline.step_s, outline.span_s, rows, machines
-        packed = bytes(msgpack.packb((*fields, *of_bare) if outline.is_bare else fields))
+        packed = bytes(msgpack.packb((*fields, *more) if outline.is_bare or shares else fields))
         if len(packed) <= most:
             return packed
         columns.pop()
@@ -128,6 +131,22 @@ def shares_in(packed: bytes) -> bytes:
         if isinstance(shares := msgpack.unpackb(packed)[6], bytes):
             return shares
     return b""
+
+
+def pack_scale(manifest_id: bytes, scale: Scale) -> bytes:
+    """The scale of the cluster's inputs, which a release has to fit. Empty if it is too long."""
+    packed = manifest_id + pack_floats(scale.mean) + pack_floats(scale.inverse_deviation)
+    return packed if len(packed) <= SHARES_MAX else b""
+
+
+def scale_in(offer: bytes, manifest_id: bytes, groups: int) -> Scale | None:
+    """The reverse of `pack_scale`. None unless the offer has a valid one for this manifest."""
+    packed = shares_in(offer)
+    if not packed.startswith(manifest_id) or len(packed) != len(manifest_id) + 8 * groups:
+        return None
+    mean, inverse = vectors = unpack_floats(packed.removeprefix(manifest_id)).reshape(2, groups)
+    is_valid = np.isfinite(vectors).all() and inverse.min() > 0
+    return Scale(mean=mean, inverse_deviation=inverse) if is_valid else None
 
 
 def by_machine(offers: Mapping[str, Outline]) -> dict[str, Outline]:

@@ -118,7 +118,7 @@ class JobContext(Context):
     definitions: Definitions | None = None
     joining: JoinWait | None = None
     weights: "WeightsFile | None" = None
-    offer: Callable[[Collection[str]], Awaitable[bytes]] | None = None
+    offer: Callable[[Collection[str], bytes], Awaitable[bytes]] | None = None
     open_columns: Callable[[], Columns | None] = lambda: None
     own_data: OwnData | None = None
     lateness: Durations = Factory(lambda: Durations(SAMPLES_MAX))

@@ -199,13 +199,16 @@ class RunningJob:
         if self._summed_offers is not None:
             call = request if isinstance(request, RangesWanted) else None
             return await self._summed_offers.offer(call)
+        from gossipfl.cluster.offer import open_targets, pack_scale  # few nodes are asked
+
+        moments = self.sharing.moments
+        has_scale = self.sharing.pooled and moments.entries()
+        scale = pack_scale(self.context.agreement.id, moments.scale()) if has_scale else b""
         targets: tuple[str, ...] = ()
         if isinstance(request, ClassesWanted):
-            from gossipfl.cluster.offer import open_targets  # few nodes are asked for an offer
-
             with suppress(Untrusted):  # any other viewer gets the usual offer
                 targets = open_targets(request.signed, self.context.credentials.authority)
-        return b"" if self.context.offer is None else await self.context.offer(targets)
+        return b"" if self.context.offer is None else await self.context.offer(targets, scale)
 
     @cached_property
     def _summed_offers(self) -> "SummedOffers | None":

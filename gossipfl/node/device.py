@@ -407,12 +407,12 @@ class Device(OpenedDevice):
             return None
         return DeviceData(self.config, self.recorders, self.definitions, self.key.public)
 
-    async def _offer(self, targets: Collection[str]) -> bytes:
+    async def _offer(self, targets: Collection[str], scale: bytes) -> bytes:
         promised = self.definitions.promised
         if self.offering is None or promised is None:
             return b""
         text_key = self.credentials.text_key
-        return await self.offering.encoded(self.run_blocking, text_key, promised, targets)
+        return await self.offering.encoded(self.run_blocking, text_key, promised, targets, scale)
 
     def _discovery(self) -> Discovery | None:
         if not self.config.mdns:
@@ -446,7 +446,7 @@ class Device(OpenedDevice):
                 await agent.run()
 
 
-async def _offer_of_chip(_targets: Collection[str]) -> bytes:
+async def _offer_of_chip(_targets: Collection[str], _scale: bytes) -> bytes:
     await trio.lowlevel.checkpoint()
     return CHIP_OFFER
 

@@ -110,17 +110,19 @@ class Offering:
         text_key: str,
         protection: Protection = UNPROTECTED,
         targets: Collection[str] = (),
+        scale: bytes = b"",
     ) -> bytes:
         """What may leave a device with this protection.
 
         targets: further columns that the operator wants to predict, whose texts are classes.
+        scale: from `pack_scale`. It leaves only without a protection.
         """
         found = await self.with_lessons(run_blocking)
         if protection.privacy:
             return encode_offer(await run_blocking(self._headers, protection.privacy.has_days))
         if not protection.is_plain("outlines"):
             return encode_offer(bare(found))
-        return encode_offer(Hiding(text_key, self._schemas(), targets).outline(found))
+        return encode_offer(Hiding(text_key, self._schemas(), targets).outline(found), shares=scale)
 
     def _headers(self, has_days: bool) -> Outline:
         """The offer of a private device. It blocks."""

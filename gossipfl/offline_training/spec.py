@@ -95,7 +95,7 @@ class TrainSpec(ModelSpec):
             return manifest, self.format
         start = read_model_file(self.start)
         given = self.given & options_of(ModelSpec).keys() - {*FORMAT_KEYS}
-        manifest = continued_manifest("baseline", start, self, DEFAULT_CLUSTER, given)
+        manifest = continued_manifest(start.manifest.cluster, start, self, DEFAULT_CLUSTER, given)
         return manifest, self.format.after(start.known)
 
     def plan(self, manifest: "Manifest") -> "TrainingLength":

@@ -226,29 +226,34 @@ def test_a_local_model_has_history_of_the_inputs_of_its_cluster(
     assert np.abs(found - expected).mean() < 0.05 * expected.std()
 
 
-@pytest.mark.parametrize(
-    ("own", "wanted", "keeps"),
-    [(0, 1, False), (1, 0, False), (1, 1, True), (1, 1.1, True), (1, 6, False)],
-)
-def test_a_release_keeps_the_history_that_its_cluster_has_too(own, wanted, keeps, model, log):
+@pytest.mark.parametrize(("own", "wanted"), [(0, 1), (1, 1), (1, 1.1)])
+def test_a_release_keeps_the_history_that_its_cluster_has_too(own, wanted, model, log):
     """own, wanted: half-lives, in multiples of that of the log."""
     trained = first_of(model.trained)
     schema = trained.manifest.schema
     cluster = evolve(trained.manifest, schema=schema.with_history(wanted * schema.history_s))
     rows = read(log, schema=schema).features
-    released = fitted(trained if own else without_history(trained), cluster)
-    scale = trained.scale if wanted else without_history(trained).scale
-    found = TrainedModel(cluster, released, scale).outputs(rows[:, : cluster.schema.width])
-    expected = trained.outputs(rows if keeps else np.pad(rows[:, :3], ((0, 0), (0, 10))))
+    released = fitted(trained if own else without_history(trained), cluster, trained.scale)
+    found = TrainedModel(cluster, released, trained.scale).outputs(rows)
+    expected = trained.outputs(rows if own else np.pad(rows[:, :3], ((0, 0), (0, 10))))
     assert found == pytest.approx(expected, abs=1e-3)
 
 
-def test_publish_says_that_the_cluster_lacks_the_running_means(ok, model, log):
+@pytest.mark.parametrize("wanted", [0, 6])
+def test_a_model_that_needs_other_running_means_is_not_released(wanted, model):
+    trained = first_of(model.trained)
+    schema = trained.manifest.schema
+    cluster = evolve(trained.manifest, schema=schema.with_history(wanted * schema.history_s))
+    with pytest.raises(ConfigError, match="lacks running means"):
+        fitted(trained, cluster)
+
+
+def test_publish_says_that_the_cluster_lacks_the_running_means(ok, refused, model, log):
     model.save("oven.model")
     ok("cluster", "create", "hall", "--like", str(log), "--target", "temperature", "--no-history")
     for name in "abc":
         Operator(find_cluster("hall")).admit(name, DeviceKey.generate().public, ("peer",))
-    assert "lacks the model's running means" in ok("release", "publish", "oven.model")
+    assert "lacks running means" in refused("release", "publish", "oven.model")
 
 
 @pytest.mark.parametrize("options", [(), ("--no-history",), ("--privacy", "epsilon=3")])

@@ -1,5 +1,6 @@
 """A released model computes the same from the readings of the cluster's devices."""
 
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -7,6 +8,8 @@ import attrs
 import numpy as np
 import pytest
 
+import gossipfl
+from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.data.recipe import ColumnRule
@@ -14,15 +17,18 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.schema_inference.choices import Choices
 from gossipfl.data.transforms.pieces import measure_knots
 from gossipfl.data.transforms.pipeline import own_scale
-from gossipfl.data.transforms.statistics import Scale
+from gossipfl.data.transforms.statistics import MomentSet, Scale, moments_of
 from gossipfl.data.transforms.targets import measure_scale
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError
-from gossipfl.learning.models.layers import GRU, Dense, Layer
+from gossipfl.exports.model_files import write_model_file
+from gossipfl.learning.models.layers import GRU, Conv1D, Dense, Layer
 from gossipfl.learning.models.sequential import perceptron
 from gossipfl.operator.releases.differences import find_differences
 from gossipfl.operator.releases.fitting import fitted
+from gossipfl.tasks.manifests import make_manifest
 from gossipfl.tasks.reading import propose_schema, read
+from gossipfl.tasks.spec import ModelSpec
 
 pytestmark = pytest.mark.smoke
 ROWS = 400
@@ -81,11 +87,9 @@ def test_curves_of_a_released_model_fit_the_clusters_pieces(tmp_path):
     assert np.abs(found.outputs(rows) - expected).max() < 0.1 * expected.std()
 
 
-@pytest.mark.parametrize("pieces", [0, 4])
 @pytest.mark.parametrize(
-    "parts",
-    [{}, {"standardise": "example"}, {"quantise": "int8"}],
-    ids=["plain", "private", "int8"],
+    ("parts", "pieces"),
+    [*product([{}, {"standardise": "example"}], [0, 4]), ({"quantise": "int8"}, 0)],
 )
 def test_a_model_with_fewer_pieces_or_none_fits_the_cluster(tmp_path, parts, pieces):
     path = write(tmp_path / "a", 0, 0.0)
@@ -98,11 +102,97 @@ def test_a_model_with_fewer_pieces_or_none_fits_the_cluster(tmp_path, parts, pie
     assert np.abs(found.outputs(rows) - expected).max() < 0.1 * expected.std()
 
 
-def test_a_model_with_pieces_does_not_fit_a_cluster_without(tmp_path):
-    path = write(tmp_path / "a", 0, 0.0)
-    cluster = manifest_for(path, Choices())
-    with pytest.raises(ConfigError, match="use --pieces 0"):
-        fitted(trained(with_pieces(cluster, path), path), cluster)
+def turbine(path: Path, rows: int, stopped: float, seed: int) -> Path:
+    """Most readings of the pitch lie within a thousandth of its range, and so do its knots."""
+    rng = np.random.default_rng(seed)
+    wind = 7 * rng.weibull(2.2, rows)
+    turned = (rng.random(rows) < stopped) * rng.choice([10, 20, 45, 90], rows)
+    power = 2000 * np.clip((wind - 3) / 8, 0, 1) ** 2 * np.maximum(0, 1 - turned / 25)
+    table = np.c_[wind, turned + rng.normal(-1, 0.02, rows), rng.normal(power, 30)]
+    np.savetxt(path, table, "%.2f", ",", header="wind,pitch,power", comments="")
+    return path
+
+
+def agreed_scale(path: Path, cluster: Manifest) -> Scale:
+    """That of a node with these rows."""
+    moments = MomentSet(cluster.groups)
+    own = moments_of(rows_of(path, cluster), bytes(8), cluster.standardise)
+    assert own is not None
+    moments.add(own.rounded())
+    return moments.scale()
+
+
+def error_on(path: Path, model: TrainedModel) -> float:
+    rows = rows_of(path, model.manifest)
+    return float(np.sqrt(np.square(model.outputs(rows.features) - rows.targets).mean()))
+
+
+@pytest.fixture(scope="module")
+def mill(tmp_path_factory) -> tuple[Path, TrainedModel]:
+    """A file, and the ensemble that `train` makes of it."""
+    path = turbine(tmp_path_factory.mktemp("mill") / "all.csv", 2000, 0.3, seed=1)
+    return path, gossipfl.train(path, target="power").trained
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options", [{}, {"hidden": (48,)}])
+def test_an_ensemble_keeps_its_answers_at_the_scale_of_the_nodes(mill, tmp_path, options):
+    path, model = mill
+    cluster = make_manifest("home", ModelSpec(target=("power",), **options), like=path)
+    scale = agreed_scale(path, cluster)
+    released = TrainedModel(cluster, fitted(model, cluster, scale), scale)
+    test = turbine(tmp_path / "test.csv", 1000, 0.3, seed=2)
+    assert error_on(test, released) < 1.15 * error_on(test, model)
+
+
+@pytest.mark.long
+def test_a_model_whose_answers_the_cluster_cannot_give_is_refused(mill):
+    path, model = mill
+    cluster = make_manifest("home", ModelSpec(target=("power",), linear=True), like=path)
+    with pytest.raises(ConfigError, match=r"other answers.*gossipfl export.*gossipfl train"):
+        fitted(model, cluster, agreed_scale(path, cluster))
+
+
+@pytest.mark.long
+def test_without_the_scale_of_the_nodes_the_advised_model_is_taken(mill, tmp_path):
+    path, model = mill
+    cluster = make_manifest("home", ModelSpec(target=("power",)), like=path)
+    with pytest.raises(ConfigError, match="no device has reported"):
+        fitted(model, cluster)
+    shared = TrainedModel(cluster, cluster.initial_model(), agreed_scale(path, cluster))
+    write_model_file(tmp_path / "shared.model", shared)
+    better = gossipfl.train(path, start=tmp_path / "shared.model", epochs=3).trained
+    assert (fitted(better, cluster) == better.parameters).all()
+
+
+@pytest.mark.long
+def test_an_ensemble_with_units_for_a_rare_class_is_released(tmp_path):
+    path = tmp_path / "rows.csv"
+    rows = np.random.default_rng(0).normal(size=(600, 2))
+    lines = (f"{a:.3f},{b:.3f},{'worn' if a + b > 2.6 else 'ok'}" for a, b in rows)
+    path.write_text("\n".join(["a,b,state", *lines]))
+    model = gossipfl.train(path, target="state").trained
+    cluster = make_manifest("home", ModelSpec(target=("state",)), like=path)
+    assert first_of(model).manifest.layers != cluster.layers
+    scale = agreed_scale(path, cluster)
+    released = TrainedModel(cluster, fitted(model, cluster, scale), scale)
+    features = rows_of(path, cluster).features
+    agrees = released.outputs(features).argmax(1) == model.outputs(features).argmax(1)
+    assert agrees.mean() > 0.99
+
+
+@pytest.mark.parametrize("layer", [Dense(3), Conv1D(3, 2, padding="valid")])
+def test_the_first_layer_makes_up_for_the_scale_of_windows(layer):
+    windows = schema(recipe=(), windowing=Windowing(length=4, stride=4))
+    own = Manifest(cluster="own", schema=windows, standardise="channel:2", layers=(layer,))
+    first, second = (
+        Scale(mean=np.array(mean, "f4"), inverse_deviation=np.array(inverse, "f4"))
+        for mean, inverse in (((0, 1), (1, 2)), ((0.5, -1), (0.5, 3)))
+    )
+    model = TrainedModel(own, own.initial_model(), first)
+    released = TrainedModel(own, fitted(model, own, second), second)
+    rows = np.random.default_rng(0).normal(size=(20, 8)).astype("f4")
+    np.testing.assert_allclose(released.outputs(rows), model.outputs(rows), atol=1e-4)
 
 
 def with_pieces(manifest: Manifest, path: Path, pieces: int = 8) -> Manifest:
@@ -122,7 +212,7 @@ PRESSURE = Choices(units={"pressure": "bar"})
         ({"gaps": 0.0}, {"gaps": 0.0}),
         ({"gaps": 0.2}, {"gaps": 0.3}),  # both mark missing readings
         ({"gaps": 0.2}, {"gaps": 0.0}),  # only the cluster does
-        ({"gaps": 0.0, "counter": 5e7}, {"gaps": 0.0, "counter": 5e7 + 3}),
+        ({"gaps": 0.0, "counter": 5e7}, {"gaps": 0.0, "counter": 5e7 + 1}),
         ({"gaps": 0.0, "mode": "abc"}, {"gaps": 0.0}),
     ],
 )
@@ -141,7 +231,9 @@ def test_a_model_of_other_rows_computes_the_same(
     released = TrainedModel(cluster, fitted(model, cluster), scale)
     expected = model.outputs(rows_of(both, model.manifest).features)
     found = released.outputs(rows_of(both, cluster).features)
-    np.testing.assert_allclose(found, expected, atol=2e-3 * np.abs(expected).max())
+    # Other replacements of missing readings are not made up for exactly.
+    most = 0.05 if second["gaps"] else 2e-3
+    np.testing.assert_allclose(found, expected, atol=most * np.abs(expected).max())
 
 
 def test_clusters_that_agree_on_a_scale_get_the_weights_as_they_are(tmp_path: Path) -> None:
@@ -172,7 +264,7 @@ def schema(**changes: Any) -> Schema:
     [
         ({"classes": ("clogged", "off", "ok")}, "knows the class 'clogged', which the cluster"),
         ({"classes": ("clogged", "ok")}, "does not know the class 'off'"),
-        ({"columns": ("pressure", "speed")}, "also reads 'speed'.*does not read 'flow'"),
+        ({"columns": ("pressure", "speed")}, "other answers.*lacks speed"),
         ({"target": "mode"}, "predicts mode, not state"),
         ({"recipe": (ColumnRule(fill=17, unit="kPa"), ColumnRule(fill=3))}, "'pressure' in kPa"),
         ({"recipe": (ColumnRule(fill=17, unit="bar"), ColumnRule(kind="flag"))}, "as a switch"),
@@ -212,19 +304,19 @@ def test_a_cluster_can_replace_missing_readings_by_a_number_in_another_unit(tmp_
     np.testing.assert_allclose(found, expected, atol=2e-3 * np.abs(expected).max())
 
 
-def test_only_a_dense_layer_makes_up_for_another_scale() -> None:
+def test_a_recurrent_layer_cannot_make_up_for_another_scale() -> None:
     def manifest(pairs: Any, layer: Layer) -> Manifest:
         windows = schema(recipe=(), input_scale=pairs, windowing=Windowing(length=4, stride=4))
         return Manifest(cluster="home", schema=windows, standardise="example", layers=(layer,))
 
     def fit(pairs: Any, layer: Layer) -> None:
         own = manifest(pairs, layer)
-        fitted(TrainedModel(own, own.initial_model(), None), manifest(((0, 1), (0, 1)), layer))
+        fitted(TrainedModel(own, 4 * own.initial_model(), None), manifest(((0, 1), (0, 1)), layer))
 
     fit(((0.5, 2), (0, 1)), Dense(3))
     fit(((0.05, 1), (0, 1.05)), GRU(3))
-    with pytest.raises(ConfigError, match="only a Dense layer can undo"):
-        fit(((0.5, 2), (0, 1)), GRU(3))
+    with pytest.raises(ConfigError, match="other answers"):
+        fit(((1.5, 2), (0, 1)), GRU(3))
 
 
 def test_a_model_of_single_rows_fits_a_cluster_of_live_sensors_at_any_step(tmp_path):

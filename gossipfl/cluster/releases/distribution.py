@@ -271,7 +271,7 @@ class Distribution:
     def _send_missed_withdrawal(self, peer: Id, known: KnownRelease) -> list[Effect]:
         """A neighbour that was off would otherwise go on using a release that is taken back."""
         rollout = self._rollout
-        former = rollout.former and rollout.former.release
+        former = rollout.former.release if rollout.former else None
         if former is None or not 0 < former.withdraws <= known.number < former.number:
             return []
         return [Send(peer, ReleaseUpdate(former.number, rollout.former_signed, (), former.subject))]

@@ -29,13 +29,11 @@ AUTHORS_MAX: Final = 2 * JUDGES_MAX
 
 
 class ReportTable:
-    """All reports about one release, and the verdict that follows from them.
+    """All reports about one release, one per author, and the verdict that follows from them.
 
     The set of reports only grows, and a report of "worse" never changes to "better". So a failed
     stage stays failed, and nodes with the same reports reach the same verdict, in whatever order
     these arrived.
-
-    The reports about one release, one per author.
 
     failed: whether any slice found the release worse. Then it ends for all nodes.
     """

@@ -10,7 +10,7 @@ from gossipfl.common.arrays import Float64Array
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.coarse import noise_floor
-from gossipfl.data.transforms.statistics import COUNT_MIN, Moments
+from gossipfl.data.transforms.statistics import COUNT_MIN, START_OWNER, Moments
 
 # Wider rows are pictures or spectra, and not sensors with a name.
 COLUMNS_MAX: Final = 256
@@ -94,4 +94,4 @@ def widened(scale: tuple[float, float], bounds: tuple[float, float]) -> tuple[fl
 
 def is_comparable(entry: Moments) -> bool:
     """Whether published statistics are of readings. Those of the fewest rows can be withdrawn."""
-    return entry.count > COUNT_MIN
+    return entry.count > COUNT_MIN and entry.owner != START_OWNER

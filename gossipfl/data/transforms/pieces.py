@@ -12,18 +12,16 @@ the operator's file, so that the pieces have equal numbers of its rows.
 - In private clusters, pieces are scaled by the same factor as the other inputs.
 - The outer pieces go on for one more width, so that values beyond the file still count.
 - A released model can have other borders than the cluster, because it was trained on another file.
-  `operator/releases/fitting.py` then takes over the values of its curves at the cluster's borders.
-  A model without pieces gets weights of 0 for them.
+  `operator/releases/fitting.py` then fits the weights of the cluster's pieces to its answers.
 """
 
 import itertools
-from typing import Any, Final
+from typing import Final
 
 import attrs
 import numpy as np
-from numpy.typing import NDArray
 
-from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
+from gossipfl.common.arrays import Float32Array, IndexArray
 from gossipfl.common.limits import PIECES_MAX
 from gossipfl.data.dataset import pieces
 from gossipfl.data.transforms.outliers import faulty_readings
@@ -141,8 +139,14 @@ class Pieces:
         width = features.shape[1]
         found = np.empty((len(features), self.inputs(width)), np.float32)
         found[:, :width] = features
+        low, slope, least, most, mean = self.table
         for rows in pieces(*found.shape):  # bounds the temporary arrays
-            found[rows, width:] = _shares(features[rows, self.columns], self.table)
+            shares = features[rows, self.columns]  # become the share of each piece below the value
+            shares -= low
+            shares *= slope
+            np.maximum(shares, least, out=shares)  # np.clip is slower with a limit for each column
+            np.minimum(shares, most, out=shares)
+            np.subtract(shares, mean, out=found[rows, width:])
         return found
 
     def steps(self, raw: int) -> Steps:
@@ -152,20 +156,3 @@ class Pieces:
         taken = Reshape((raw,)), Take(np.concatenate([np.arange(raw), self.columns]))
         shares = Apply("subtract", low), Apply("multiply", slope), Clip(least, most)
         return *taken, *shares, Apply("subtract", mean)
-
-    def curves(self, column: int, values: Float64Array) -> Float64Array:
-        """f64[pieces of the column, n]: their inputs for these values of the feature."""
-        table = self.table[:, self.columns == column].astype(np.float64)
-        repeated = np.repeat(values[:, None], table.shape[1], axis=1)
-        return _shares(repeated, table).T
-
-
-def _shares(values: NDArray[Any], table: NDArray[Any]) -> NDArray[Any]:
-    """[n, pieces]: the share of each piece that lies below the value, less its mean."""
-    low, slope, least, most, mean = table
-    values -= low
-    values *= slope
-    np.maximum(values, least, out=values)  # np.clip is slower with a limit for each column
-    np.minimum(values, most, out=values)
-    values -= mean
-    return values

@@ -54,6 +54,10 @@ NEWS_SHIFT = 0.1
 REACH = 20.0
 # Dropped entries that a set remembers, without their numbers.
 DROPPED_MAX = 256
+# The owner of the entry of `Scale.as_moments`. Its hash is so small that a full set keeps it.
+START_OWNER = b"start\x08\xb9q"
+# The variance in that entry of an input that the start lacked. It looks like a faulty sensor.
+NOT_IN_START = 2.0**80
 
 
 @attrs.frozen(kw_only=True, eq=False)
@@ -152,6 +156,15 @@ class Scale:
     def is_measured(self, place: int) -> bool:
         """Whether readings gave the scale of an input. Without any, it is the identity."""
         return bool(self.mean[place] != 0 or self.inverse_deviation[place] != 1)
+
+    def as_moments(self) -> Moments:
+        """The entry by which a redefined cluster keeps this scale of its start.
+
+        Its count outweighs all devices, so nodes of release 0.13 arrive at this scale too.
+        """
+        is_known = [*map(self.is_measured, range(len(self.mean)))]
+        variance = np.where(is_known, self.inverse_deviation**-2, np.float32(NOT_IN_START))
+        return Moments(owner=START_OWNER, count=COUNT_MAX, mean=self.mean, variance=variance)
 
     def distances(self, values: Float32Array, place: int) -> Float32Array:
         """f32[n]: of inputs at one place from their mean, in deviations."""
@@ -372,15 +385,14 @@ class MomentSet:
         if self._given is not None:
             return self._given
         sample, further = self._choose()
-        if not sample:
-            return Scale(
-                mean=np.zeros(self.groups, np.float32),
-                inverse_deviation=np.ones(self.groups, np.float32),
-            )
-        mean, variance = self._pool(sample)
+        sample = [owner for owner in sample if owner != START_OWNER]
+        mean, variance = self._pool(sample) if sample else np.zeros((2, self.groups))
         if further:  # these owners count only for groups that are constant in the sample
             is_sampled = np.any([_varies(self._entries[owner]) for owner in sample], axis=0)
             mean, variance = np.where(is_sampled, (mean, variance), self._pool(sample + further))
+        if start := self.of(START_OWNER):
+            is_known = start.variance != NOT_IN_START
+            mean, variance = np.where(is_known, (start.mean, start.variance), (mean, variance))
         return _scale(mean, np.sqrt(variance))
 
     def _pool(self, owners: Iterable[bytes]) -> tuple[Float64Array, Float64Array]:

@@ -6,6 +6,7 @@ from typing import Final
 import attrs
 import trio
 
+from gossipfl.data.quality.sizes import is_comparable
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments, MomentSet
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
@@ -148,7 +149,9 @@ class Sharing:
     def withdraw(self) -> None:
         """Make our published statistics harmless. The set only grows, so they become a copy."""
         known = self.moments.of(self._own_key) or self._own
-        others = [each for each in self.moments.entries() if each.owner != self._own_key]
+        others = [
+            x for x in self.moments.entries() if x.owner != self._own_key and is_comparable(x)
+        ]
         if known is None or not others:
             return
         self._exact = None

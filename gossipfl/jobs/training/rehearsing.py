@@ -8,6 +8,7 @@ import numpy as np
 
 from gossipfl.answers.assessing.measuring import Met, met_in_summaries
 from gossipfl.cluster.summaries.rehearsal import prepare_rehearsal
+from gossipfl.data.quality.sizes import is_comparable
 from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments
 from gossipfl.gossip.links.peers import Peers
 from gossipfl.gossip.links.summaries import SummarySharing
@@ -218,8 +219,7 @@ class Rehearsing:
         if manifest.has_groups or len(keys) >= ENTRIES_MAX - 1 or not has_each_input:
             return []
         owners = {key[:OWNER_BYTES] for key in (*keys, self._context.own_key)}
-        # Withdrawn statistics have the least count.
-        return [x for x in statistics if x.owner not in owners and x.count > COUNT_MIN]
+        return [x for x in statistics if x.owner not in owners and is_comparable(x)]
 
 
 def has_teaching_chip(peers: Peers) -> bool:

@@ -1,7 +1,7 @@
 """Finds out why a trained model would compute something else than a cluster's models.
 
-What follows from the rows of the file may differ: medians, offsets, scales, and which columns have
-inputs for missing readings. `fitting.py` converts a model for these.
+Medians, offsets, scales, pieces, and the choice of columns and texts may differ. `fitting.py`
+converts a model for these, and compares its answers.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,12 +12,10 @@ from attrs import evolve
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.durations import describe_exactly
 from gossipfl.common.vocabulary.names import name_key
-from gossipfl.data.cells.opaque_texts import find_text
 from gossipfl.data.cells.units import unit_of_name
 from gossipfl.data.cells.words import Names
 from gossipfl.data.cleaning.pace import TOLERANCE
 from gossipfl.data.preprocessing.examples import STEP_RATIO, WHOLE_ROWS
-from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.recordings.media import medium_of
 from gossipfl.data.schema import Schema
 from gossipfl.data.transforms.statistics import LOCAL
@@ -29,20 +27,15 @@ from gossipfl.tasks.registry import task_name, task_of
 KINDS: Final = {"number": "a number", "flag": "a switch", "category": "a text", "clock": "a time"}
 
 
-def find_differences(model: Manifest, cluster: Manifest) -> Iterator[str]:
-    """Sentences such as "it also reads 'mode': leave that out with --without mode"."""
+def find_differences(model: Manifest, cluster: Manifest, any_layers: bool = False) -> Iterator[str]:
+    """Sentences such as "it reads 'pressure' in kPa, not in bar: see --unit"."""
     yield from _schema(model.schema, cluster.schema)
-    if _layers(model.layers) != _layers(cluster.layers):
+    if not any_layers and _layers(model.layers) != _layers(cluster.layers):
         yield f"its layers are {_layers(model.layers)}, not {_layers(cluster.layers)}"
     for name in ("standardise", "basis", "shape", "loss", "quantise"):
         own, wanted = (str(getattr(each, name)).removeprefix(LOCAL) for each in (model, cluster))
         if own != wanted:
             yield f"its {name} is {own}, not {wanted}"
-
-
-def loses_history(model: Schema, cluster: Schema) -> bool:
-    """Whether the cluster lacks the model's running means. Those of a similar half-life will do."""
-    return bool(model.history_s) and not _are_near(model.history_s, cluster.history_s)
 
 
 def _layers(layers: Sequence[Layer]) -> str:
@@ -76,7 +69,9 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
     if (windowing, model.dimensions) != (cluster.windowing, cluster.dimensions):
         yield f"its examples are {model.shape} from {model.windowing}, not {cluster.windowing}"
     elif model.extractor != cluster.extractor:
-        yield _extractors(model, cluster)
+        form, right = (x.extractor.form if x.extractor else "none" for x in (model, cluster))
+        reason = f"is {form}, not {right}: use --front-end {right}"
+        yield f"its feature extractor {'was measured on other data' if form == right else reason}"
     if model.rate_hz and cluster.rate_hz and abs(model.rate_hz / cluster.rate_hz - 1) > TOLERANCE:
         yield f"its rate is {model.rate_hz:g} Hz, not {cluster.rate_hz:g} Hz"
     task = task_name(model)
@@ -85,27 +80,15 @@ def _schema(model: Schema, cluster: Schema) -> Iterator[str]:
         yield from task_of(model).differences(cluster)
     else:
         yield f"its task is {task}, not {other}".replace("_", " ")
-    if model.knots and not cluster.knots:
-        yield "its columns are divided into pieces: use --pieces 0"
     if {*model.increases} != {*cluster.increases}:
         increases = _listed(model.increases), _listed(cluster.increases)
         yield f"it uses the increase of {increases[0]}, not of {increases[1]}"
     own, wanted = (s.grid.step_s if s.grid else s.step_s for s in (model, cluster))
     # A model of single rows has a step only so that its members record alike.
     is_timeless = is_row_model(model) and model.windowing == WHOLE_ROWS and not model.increases
-    has_same_step = (is_timeless and model.grid is None) or _are_near(own, wanted)
+    has_same_step = (is_timeless and model.grid is None) or are_near(own, wanted)
     if (model.grid is None) != (cluster.grid is None) or not has_same_step:
         yield f"it takes a row every {describe_exactly(own)}, not every {describe_exactly(wanted)}"
-
-
-def _extractors(model: Schema, cluster: Schema) -> str:
-    own, wanted = (each.extractor.form if each.extractor else "none" for each in (model, cluster))
-    if own != wanted:
-        return f"its feature extractor is {own}, not {wanted}: use --front-end {wanted}"
-    return (
-        "its feature extractor was measured on other data: train with --start and a model that "
-        "`gossipfl export` has written on a device of the cluster"
-    )
 
 
 def _units(schema: Schema) -> tuple[str, ...]:
@@ -126,37 +109,26 @@ def _classes(model: Sequence[str], cluster: Sequence[str]) -> Iterator[str]:
 def _columns(model: Schema, cluster: Schema) -> Iterator[str]:
     theirs = cluster.named_rules
     known = Names(theirs)
-    found = set()
     for name, rule in model.named_rules.items():
         wanted = known.find(name)
         if wanted is None:
-            yield f"it also reads {name!r}: leave that out with --without {name!r}"
             continue
-        found.add(wanted)
         kinds = model.kind_of(name), cluster.kind_of(wanted)
         if model.kinds and cluster.kinds and kinds[0] != kinds[1] and "state" not in kinds:
             yield f"it takes {name!r} for {kinds[0]}, not for {kinds[1]}: see --kind"
         if kinds == ("state", "state") and (rule.kind, theirs[wanted].kind) == ("number", "flag"):
             continue  # the share of time that a switch was on is mostly 0 or 1
-        yield from _rules(name, rule, wanted, theirs[wanted])
-    for name in theirs.keys() - found:
-        yield f"it does not read {name!r}: add that with --use-column {name!r}"
+        other = theirs[wanted]
+        if rule.kind != other.kind:
+            yield f"it reads {name!r} as {KINDS[rule.kind]}, not as {KINDS[other.kind]}"
+        own_unit = rule.unit or unit_of_name(name)
+        unit = other.unit or unit_of_name(wanted)
+        # Numbers without a unit are taken for the one that is known, as in the files of devices.
+        if own_unit and unit and own_unit != unit:
+            yield f"it reads {name!r} in {own_unit}, not in {unit}: see --unit"
 
 
-def _rules(name: str, model: ColumnRule, known_as: str, cluster: ColumnRule) -> Iterator[str]:
-    if model.kind != cluster.kind:
-        yield f"it reads {name!r} as {KINDS[model.kind]}, not as {KINDS[cluster.kind]}"
-    more = [each for each in model.values if find_text(each, cluster.values) < 0]
-    if more:
-        yield f"it knows the value {_listed(more)} of {name!r}, which the cluster does not"
-    own = model.unit or unit_of_name(name)
-    wanted = cluster.unit or unit_of_name(known_as)
-    # Numbers without a unit are taken for the one that is known, as in the files of devices.
-    if own and wanted and own != wanted:
-        yield f"it reads {name!r} in {own}, not in {wanted}: see --unit"
-
-
-def _are_near(one: float, other: float) -> bool:
+def are_near(one: float, other: float) -> bool:
     return one == other or (min(one, other) > 0 and max(one, other) / min(one, other) < STEP_RATIO)
 
 

@@ -1,220 +1,268 @@
-"""Converts a trained model, so that it computes the same from the readings of a cluster's devices.
+"""Converts a trained model, so that it gives the same answers on a cluster's devices.
 
-Medians, offsets and scales follow from a file: those of the cluster from the one with which it was
-created, those of the model from the one with which it was trained. All of them are linear, so the
-first layer can make up for the difference.
+Medians, offsets and scales of the two follow from other rows. These are linear, so the first layer
+makes up for them. Other pieces, other layers and ensembles have no exact counterpart, so the result
+is trained to imitate the model (distillation, arXiv:1503.02531). In the end, both answer made-up
+rows, and the model is refused if their answers differ noticeably.
 """
 
-from typing import Final
+from operator import eq
+from typing import Final, NoReturn
 
 import numpy as np
-from attrs import frozen
 
 from gossipfl.answers.combined import first_of
 from gossipfl.answers.trained import TrainedModel
-from gossipfl.answers.translating import without_history, without_local_columns
 from gossipfl.cluster.manifest import Manifest
-from gossipfl.common.arrays import Float32Array, Float64Array
+from gossipfl.common.arrays import Float32Array, Float64Array, IndexArray
+from gossipfl.common.listing import first_names
 from gossipfl.data.cells.opaque_texts import known_form
 from gossipfl.data.cells.words import Names
+from gossipfl.data.dataset import Dataset
 from gossipfl.data.schema import Schema
-from gossipfl.data.transforms.basis import SCALED_MAX, ExampleScale
+from gossipfl.data.transforms.basis import ExampleScale
+from gossipfl.data.transforms.coarse import round_moments
 from gossipfl.data.transforms.history import HALF_LIVES, KNOWN
-from gossipfl.data.transforms.pieces import Pieces
-from gossipfl.data.transforms.statistics import EXAMPLE, REACH, ROW, Scale
+from gossipfl.data.transforms.pieces import UNIT
+from gossipfl.data.transforms.pipeline import transform
+from gossipfl.data.transforms.statistics import EXAMPLE, ROW, Scale
 from gossipfl.errors import ConfigError
-from gossipfl.learning.models.layers import Dense, FakeQuantise
+from gossipfl.learning.models.layers import Conv1D, Conv2D, Dense, FakeQuantise
 from gossipfl.learning.models.personalisation import PASSING
-from gossipfl.operator.releases.differences import find_differences, loses_history
+from gossipfl.learning.models.sequential import Sequential
+from gossipfl.learning.report import probabilities
+from gossipfl.learning.settings import TrainingSettings
+from gossipfl.learning.trainer.training import Trainer, predict
+from gossipfl.operator.releases.differences import are_near, find_differences
 
-MARK: Final = "missing"
-# Deviations by which an input may differ: without a conversion, and if none is possible.
-EQUAL: Final = 1e-9
-NEAR: Final = 0.1
-
-
-@frozen
-class Lane:
-    """One of the inputs that a row gives.
-
-    part: distinguishes the inputs of one column.
-    offset: what is subtracted from readings.
-    fill: the input for a missing reading.
-    mark: number of the input that is 1 for a missing reading, or None.
-    """
-
-    column: str
-    part: str = ""
-    offset: float = 0.0
-    fill: float = 0.0
-    mark: int | None = None
-
-
-@frozen
-class Source:
-    """An input of the model as a sum of the cluster's inputs.
-
-    factors: by the number of the cluster's input.
-    """
-
-    factors: dict[int, float]
-    constant: float
-
-    def is_near(self, place: int, most: float) -> bool:
-        """Whether the cluster's input number `place` differs by at most `most` deviations."""
-        return abs(self.factors.get(place, 0.0) - 1) <= most and abs(self.constant) <= most
+# Limits of the made-up rows: their number, and that of their inputs together.
+ROWS: Final = 8192
+CELLS: Final = 2**22
+# Share of a made-up input's variance that is independent of the others. A model's background has
+# too few rows to show all directions in which real ones vary.
+INDEPENDENT: Final = 0.2
+# One in this number of made-up readings lies in each tail, beyond those of the background.
+TAIL: Final = 60
+# Answers differ noticeably beyond these. Probabilities: by their mean difference. Values: by this
+# share of the model's error, which then grows by a fifth, or else of the answers' deviation.
+OF_PROBABILITY: Final = 0.06
+OF_ERROR: Final = 0.6
+OF_DEVIATION: Final = 0.05
+# Below this share of a noticeable difference, a conversion counts as exact.
+EXACT: Final = 0.001
+IMITATION: Final = TrainingSettings(
+    optimizer="adam", learning_rate=0.005, schedule="cosine:40000", local_steps=40_000
+)
 
 
-def fitted(model: TrainedModel, cluster: Manifest) -> Float32Array:
+def fitted(model: TrainedModel, cluster: Manifest, scale: Scale | None = None) -> Float32Array:
     """The model's parameters f32[d] for this cluster.
 
-    Raises ConfigError, which names the differences, if the model would compute something else.
+    scale: that on which its nodes have agreed, if it is known.
+    Raises ConfigError, which names the remedy, if the model would answer differently.
     """
     model = model.as_shared()
-    if model.manifest.layers != cluster.layers:
-        model = first_of(model)
-    model = without_local_columns(model, cluster.schema.row_columns)
-    if loses_history(model.manifest.schema, cluster.schema):
-        model = without_history(model)
-    _refuse([*find_differences(model.manifest, cluster)])
-    sources = _sources(model, cluster)
-    width = cluster.schema.inputs
-    found = model.learnt_at(cluster.schema.target_scale)
-    spec = model.manifest.model()
+    network = model if model.manifest.layers == cluster.layers else first_of(model)
+    # Made-up rows resemble those of a table with a scale, but not windows or pictures.
+    is_table = len(cluster.schema.shape) == 1 and cluster.standardise != "none"
+    can_imitate = is_table and cluster.weighs_inputs
+    has_any_layers = can_imitate and model.experience is not None
+    if differences := [*find_differences(network.manifest, cluster, has_any_layers)]:
+        _refuse(f"computes something else than the cluster's: {'; '.join(differences[:3])}")
+    match = _Match(model, cluster, cluster.given_scale or scale)
+    rng = np.random.default_rng(0)
+    learnt, taught = match.probes(rng)
+    judged, answers = match.probes(rng)
 
-    same_knots = model.manifest.schema.knots == cluster.schema.knots
+    def gap(parameters: Float32Array, scale: Scale | None = match.scale) -> float:
+        inputs = transform(cluster.input_basis(), judged, scale)
+        return _gap(model, answers, predict(cluster.model(), parameters, inputs))
 
-    def are_near(most: float) -> bool:
-        same_width = len(sources) == width
-        return same_width and all(each.is_near(i, most) for i, each in enumerate(sources))
-
-    if same_knots and are_near(EQUAL) and all(len(each.factors) == 1 for each in sources):
-        return found
-    first = next(each for each in spec.layers if not isinstance(each, PASSING))
-    is_linear = cluster.basis == "identity" and cluster.standardise != ROW
-    is_dense = is_linear and isinstance(first, Dense) and not first.each
-    if not (is_dense and first is spec.layers[0]):
-        if not are_near(NEAR) or not (same_knots or is_dense):
-            _refuse(["its inputs have another order or scale, which only a Dense layer can undo"])
-        if same_knots:
-            return found
-    skipped = int(isinstance(spec.layers[0], FakeQuantise))  # its one parameter stays
-    (_, start, middle), (_, _, end) = spec.tensors[skipped : skipped + 2]
-    weights = found[start:middle].reshape(-1, spec.inputs).astype(np.float64)
-    fresh = np.zeros((len(weights), width))
-    bias = found[middle:end].astype(np.float64)
-    for column, source in zip(weights.T, sources, strict=False):
-        bias += source.constant * column
-        for place, factor in source.factors.items():
-            fresh[:, place] += factor * column
-    if cluster.schema.knots:
-        pieces = model.manifest.pieces(), cluster.pieces()
-        more, constants = _fitted_pieces(*pieces, weights[:, len(sources) :], sources)
-        fresh = np.hstack([fresh, more])
-        bias = bias + constants
-    return np.concatenate([found[:start], fresh.ravel(), bias, found[end:]]).astype(np.float32)
-
-
-def _fitted_pieces(
-    own: Pieces, wanted: Pieces, weights: Float64Array, sources: list[Source]
-) -> tuple[Float64Array, Float64Array]:
-    """The weights [units, pieces] for the cluster's pieces, and what to add to the biases.
-
-    Both stand for the same curves at the knots of the cluster. Between them, curves differ a little
-    if the knots do.
-    """
-    fresh = np.zeros((len(weights), len(wanted.columns)))
-    constants = np.zeros(len(weights))
-    for column, source in enumerate(sources):
-        here = own.columns == column
-        if not here.any() or not source.factors:
-            continue
-        place, factor = next(iter(source.factors.items()))
-        there = wanted.columns == place
-        low, slope, *_, mean = wanted.table[:, there].astype(np.float64)
-        end = low[-1:] + wanted.size / slope[-1:]
-        knots = np.append(low, end) if there.any() else np.zeros(1)
-        curves = weights[:, here] @ own.curves(column, factor * knots + source.constant)
-        fresh[:, there] = np.diff(curves) / wanted.size
-        constants += curves[:, 0] + fresh[:, there] @ mean if there.any() else curves[:, 0]
-    return fresh, constants
-
-
-def _refuse(differences: list[str]) -> None:
-    if differences:
-        raise ConfigError(
-            "the model computes something else than the cluster's: "
-            f"{'; '.join(differences[:3])}. Train it with the options with which the cluster was "
-            "created, or create a new cluster"
+    has_layers = network.manifest.layers == cluster.layers
+    found = match.rescaled(network) if has_layers else cluster.initial_model()
+    if can_imitate and gap(found) > EXACT:
+        inputs = transform(cluster.input_basis(), learnt, match.scale)
+        found = min(found, _imitating(cluster.model(), found, inputs, taught), key=gap)
+    if not gap(found) <= 1:
+        lacking = f", and lacks {first_names(match.lacking, 3)}" if match.lacking else ""
+        _refuse(f"would give other answers: the cluster has other layers or scales{lacking}")
+    # A model that stems from this cluster has its scale. Otherwise even the same rows give another
+    # one, because nodes round their statistics.
+    is_guess = cluster.pools_statistics and not scale and model.manifest.cluster != cluster.cluster
+    if is_guess and match.scale and gap(found, _coarse(match.scale)) > 1:
+        _refuse(
+            "depends on the scale of the devices' readings, and no device has reported that. Try "
+            "again while one runs, if necessary with --peer HOST:PORT"
         )
+    return found
 
 
-def _sources(model: TrainedModel, cluster: Manifest) -> list[Source]:
-    """How each of the model's inputs follows from those of the cluster."""
-    own = _lanes(model.manifest.schema)
-    wanted = _lanes(cluster.schema)
-    names = Names(lane.column for lane in wanted)
-    numbers = {(lane.column, lane.part): number for number, lane in enumerate(wanted)}
-    rules = cluster.schema.named_rules
-    known = []
-    for lane in own:
-        column = names.find(lane.column) or ""
+def _refuse(reason: str) -> NoReturn:
+    raise ConfigError(
+        f"the model {reason}. For a model that fits in any case, run `gossipfl export shared.model "
+        "--shared` on a device, and publish the result of `gossipfl train FILE --start "
+        "shared.model --output better.model`"
+    )
+
+
+def _gap(model: TrainedModel, answers: Float32Array, found: Float32Array) -> float:
+    """The difference of outputs f32[n, k] from the model's answers. It is noticeable above 1."""
+    if model.manifest.schema.classes:
+        moved = np.abs(probabilities(answers) - probabilities(found)).sum(1) / 2
+        return float(moved.mean() / OF_PROBABILITY)
+    allowed = OF_DEVIATION * answers.std(0)
+    if intervals := model.experience and model.experience.intervals:
+        # The error is about half of what a prediction interval of 95 % reaches to each side.
+        allowed = OF_ERROR * np.sqrt(np.square(intervals.half_widths(answers, 95) / 2).mean(0))
+    rounding = 1e-5 * np.abs(answers).max(0) + 1e-30
+    return float(np.max(np.sqrt(np.square(found - answers).mean(0)) / (allowed + rounding)))
+
+
+def _imitating(
+    spec: Sequential, start: Float32Array, inputs: Float32Array, answers: Float32Array
+) -> Float32Array:
+    """The parameters after training on these values or logits f32[n, k]."""
+    values = Sequential(
+        *spec.layers, shape=spec.shape, loss="squared-error", target_scale=spec.target_scale
+    )
+    names = tuple(map(str, range(spec.inputs)))
+    rows = Dataset(features=inputs, targets=answers, columns=names, source="probes")
+    return Trainer(values, rows, None, IMITATION, seed=0).fit(start, 0 * start).parameters
+
+
+class _Match:
+    """The inputs that a model and a cluster both have.
+
+    scale: the cluster's. If it is unknown, the one that nodes would measure on the model's rows.
+    lacking: the names of the model's other inputs.
+    """
+
+    def __init__(self, model: TrainedModel, cluster: Manifest, scale: Scale | None) -> None:
+        schema = model.manifest.schema
+        self._model = model
+        self._cluster = cluster
+        self._here, self._there = _common_inputs(schema, cluster.schema)
+        names = schema.names[: schema.inputs - schema.history_width]
+        names += ("running means",) * schema.history_width
+        self.lacking = [*dict.fromkeys(np.delete(names, self._here).tolist())]
+        self._shifts = schema.input_offsets[self._here] - cluster.schema.input_offsets[self._there]
+        self._mean, self._inverse = _scale(model.manifest, model.scale)
+        if scale is None and cluster.standardises:
+            mean, inverse = (each.astype(np.float32) for each in _scale(cluster, None))
+            mean[self._there] = self._mean[self._here] + self._shifts
+            inverse[self._there] = self._inverse[self._here]
+            scale = Scale(mean=mean[: cluster.groups], inverse_deviation=inverse[: cluster.groups])
+        self.scale = scale
+
+    def probes(self, rng: np.random.Generator) -> tuple[Float32Array, Float32Array]:
+        """Made-up rows f32[n, inputs] as the cluster reads them, and the model's outputs."""
+        model = self._model
+        count = min(ROWS, CELLS // self._cluster.model().inputs)
+        own = _with_fills(self._make_up(count, rng), model.manifest.schema)
+        # Inputs that only the cluster has vary too, so that they get no influence.
+        mean, inverse = _scale(self._cluster, self.scale)
+        rows = rng.normal(mean, 1 / inverse, (count, len(mean)))
+        rows[:, self._there] = own[:, self._here] + self._shifts
+        inputs = transform(model.manifest.input_basis(), own, model.scale)
+        outputs = predict(model.manifest.model(), model.parameters, inputs)
+        return _with_fills(rows, self._cluster.schema), outputs
+
+    def _make_up(self, count: int, rng: np.random.Generator) -> Float64Array:
+        """Rows that are distributed like the model's, as far as its file shows that."""
+        manifest, mean = self._model.manifest, self._mean
+        deviation = manifest.pieces().size / self._inverse
+        background = self._model.experience.background if self._model.experience else None
+        scores = rng.standard_normal((count, len(mean)))
+        if background is not None and background.shape[1] == len(mean):
+            centred = (background - background.mean(0)) / np.maximum(background.std(0), 1e-30)
+            common = rng.normal(0, len(centred) ** -0.5, (count, len(centred))) @ centred
+            scores = np.sqrt(1 - INDEPENDENT) * common + np.sqrt(INDEPENDENT) * scores
+        ranks = (scores.argsort(0).argsort(0) + 0.5) / count
+        # Switches and texts give inputs of 0 or 1, whose variance follows from their mean.
+        is_binary = np.isclose(mean * (1 - mean), deviation**2, rtol=0.05, atol=0)
+        rows = np.where(is_binary, ranks > 1 - mean, mean + scores * deviation)
+        for place, knots in enumerate(manifest.schema.knots):
+            values = mean[place] + np.array(knots) / UNIT * deviation[place]
+            if knots and background is not None:  # it shows better which readings are frequent
+                usual = np.quantile(background[:, place], np.linspace(0, 1, TAIL), method="hazen")
+                values = np.r_[values[0], usual, values[-1]]
+            if knots:
+                rows[:, place] = np.quantile(values, ranks[:, place])
+        return rows
+
+    def rescaled(self, network: TrainedModel) -> Float32Array:
+        """Its parameters, with a first layer for the order and scale of the cluster's inputs."""
+        cluster = self._cluster
+        found = network.learnt_at(cluster.schema.target_scale)
+        spec = network.manifest.model()
+        first = next(each for each in spec.layers if not isinstance(each, PASSING))
+        is_linear = cluster.basis == "identity" and cluster.standardise != ROW
+        if not (is_linear and isinstance(first, Dense | Conv1D | Conv2D)):
+            return found if len(found) == cluster.model().parameters else cluster.initial_model()
+        skipped = int(isinstance(spec.layers[0], FakeQuantise))  # its one parameter stays
+        (_, start, middle), (_, _, end) = spec.tensors[skipped : skipped + 2]
+        weights = found[start:middle].reshape(end - middle, -1)
+        size = cluster.model().tensors[skipped][2] - start
+        fresh = np.zeros(size).reshape(len(weights), -1)
+        mean, inverse = _scale(cluster, self.scale)
+        if all(map(eq, network.manifest.schema.knots, cluster.schema.knots, strict=False)):
+            pieces = weights[:, len(self._mean) :][:, : len(cluster.pieces().columns)]
+            fresh[:, len(mean) : len(mean) + pieces.shape[1]] = pieces
+        is_seen = self._here < weights.shape[1]  # a filter has only the first rows of a window
+        here, there = self._here[is_seen], self._there[is_seen]
+        fresh[:, there] = weights[:, here] * (self._inverse[here] / inverse[there])
+        # The model's inputs where those of the cluster are 0. A reading that it lacks counts as 0.
+        readings = np.zeros(len(self._mean))
+        readings[self._here] = mean[self._there] - self._shifts
+        constants = ((readings - self._mean) * self._inverse)[: weights.shape[1]]
+        bias = found[middle:end] + weights[:, : len(constants)] @ constants
+        return np.concatenate([found[:start], fresh.ravel(), bias, found[end:]], dtype=np.float32)
+
+
+def _with_fills(rows: Float64Array, schema: Schema) -> Float32Array:
+    """Readings that are marked as missing get their replacement, unless they are in a window."""
+    for rule, places in zip(schema.recipe, schema.places, strict=False):
+        if rule.marked and rows.shape[1] == schema.width:
+            # Beside a mark, a missing text has zeros.
+            rows[rows[:, places[-1]] == 1, places[0] : places[-1]] = 0 if rule.values else rule.fill
+    return rows.astype(np.float32)
+
+
+def _common_inputs(model: Schema, cluster: Schema) -> IndexArray:
+    """i64[2, n]: the numbers of these in the model and in the cluster."""
+    own = _lanes(model)
+    wanted = _lanes(cluster)
+    names = Names(column for column, _ in wanted)
+    # Running means of a similar half-life will do.
+    usable = None if are_near(model.history_s, cluster.history_s) else cluster.present_width
+    numbers = {lane: number for number, lane in enumerate(wanted[:usable])}
+    rules = cluster.named_rules
+    pairs = []
+    for place, (name, part) in enumerate(own):
+        column = names.find(name) or ""
         texts = rules[column].values if column in rules else ()
-        known.append(numbers.get((column, known_form(lane.part, texts))))
-    mean, inverse = _scale(model.manifest, model.scale)
-    their_mean, their_inverse = _scale(cluster, cluster.given_scale)
-    pairs = [
-        (step * len(own) + place, step * len(wanted) + number, lane, wanted[number])
-        for step in range(len(mean) // len(own))
-        for place, (lane, number) in enumerate(zip(own, known, strict=True))
-        if number is not None
-    ]
-    if cluster.standardises and cluster.given_scale is None:
-        # The nodes agree on a scale of their own. The model's is like it if their rows are alike.
-        for here, there, lane, other in pairs:
-            their_inverse[there] = inverse[here]
-            their_mean[there] = mean[here] + lane.offset - other.offset
-    # Without a pair, an input marks missing readings, which the cluster does not. It counts as 0.
-    sources = [Source({}, constant) for constant in (-mean * inverse).tolist()]
-    for here, there, lane, other in pairs:
-        constant = (their_mean[there] + other.offset - lane.offset - mean[here]) * inverse[here]
-        factors = {there: inverse[here] / their_inverse[there]}
-        # In windows, the last reading usually replaces a missing one.
-        if lane.mark is not None and other.mark is not None and len(mean) == len(own):
-            usual = _seen(model.manifest, (lane.fill - mean[here]) * inverse[here])
-            found = _seen(cluster, (other.fill - their_mean[there]) * their_inverse[there])
-            gap = usual - factors[there] * found - constant
-            if abs(gap) > EQUAL:
-                factors[other.mark] = gap / their_inverse[other.mark]
-                constant += gap * their_mean[other.mark]
-        sources[here] = Source(factors, constant)
-    return sources
+        if (number := numbers.get((column, known_form(part, texts)))) is not None:
+            steps = range(model.inputs // len(own))
+            pairs += [(step * len(own) + place, step * len(wanted) + number) for step in steps]
+    return np.array(pairs, np.int64).reshape(-1, 2).T
 
 
-def _seen(manifest: Manifest, value: float) -> float:
-    """What a model sees of a standardised input, because far values are limited."""
-    if manifest.standardise == EXAMPLE:
-        limit = SCALED_MAX * ExampleScale.factor(manifest.schema.inputs)
-        return min(limit, max(-limit, value))
-    return REACH**2 / value if manifest.standardises and abs(value) > REACH else value
+def _coarse(scale: Scale) -> Scale:
+    mean, variance = round_moments(scale.mean, scale.inverse_deviation**-2)
+    return Scale(mean=mean, inverse_deviation=1 / np.sqrt(np.where(variance > 0, variance, 1)))
 
 
-def _lanes(schema: Schema) -> list[Lane]:
-    if schema.extractor:
-        return [Lane(f"feature {place}") for place in range(schema.inputs)]
-    if isinstance(schema.columns, int):
-        return [Lane(name) for name in schema.row_names]
-    lanes: list[Lane] = []
+def _lanes(schema: Schema) -> list[tuple[str, str]]:
+    """The inputs that a row gives: the column of each, and which part of that it is."""
+    if schema.extractor or isinstance(schema.columns, int):
+        return [(f"feature {place}", "") for place in range(schema.inputs)]
+    lanes = []
     for column, rule in schema.named_rules.items():
-        count = rule.width - rule.marked
-        mark = len(lanes) + count if rule.marked else None
-        parts = rule.values or map(str, range(count))
-        fill = 0.0 if rule.values else rule.fill  # beside a mark, a missing text has zeros
-        lanes += [Lane(column, part, rule.offset, fill, mark) for part in parts]
-        lanes += [Lane(column, MARK)] * rule.marked
+        parts = rule.values or map(str, range(rule.width - rule.marked))
+        lanes += [(column, part) for part in parts] + [(column, "missing")] * rule.marked
     for column in schema.history_places:
-        lanes += [Lane(column, f"mean {span}") for span in HALF_LIVES]
-    return [*lanes, Lane(KNOWN)] if schema.history_s else lanes
+        lanes += [(column, f"mean {span}") for span in HALF_LIVES]
+    return [*lanes, (KNOWN, "")] if schema.history_s else lanes
 
 
 def _scale(manifest: Manifest, scale: Scale | None) -> tuple[Float64Array, Float64Array]:

@@ -1,7 +1,7 @@
 """Releases of models and settings to a running cluster, and their withdrawal."""
 
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -13,6 +13,7 @@ from gossipfl.answers.trained import TrainedModel, UsableModel
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.draft import Draft
 from gossipfl.cluster.manifest import Manifest
+from gossipfl.cluster.offer import scale_in
 from gossipfl.cluster.privacy.course import MEMBERS_MIN, Course, plan_course, read_course
 from gossipfl.cluster.privacy.course import SALT_BYTES as COURSE_SALT_BYTES
 from gossipfl.cluster.privacy.terms import STEPS, Privacy
@@ -29,8 +30,11 @@ from gossipfl.cluster.releases.settings import (
 from gossipfl.common.files import read_bytes, write_output, write_private
 from gossipfl.common.paths import expand
 from gossipfl.common.toml import check_keys, read_toml
+from gossipfl.data.transforms.statistics import Scale
 from gossipfl.errors import ConfigError, StateError, Untrusted
 from gossipfl.fleet.releases import HeldRelease, to_take_back
+from gossipfl.node.model_loading import find_model
+from gossipfl.operator.beside import running_states
 from gossipfl.operator.definitions.chips import protected_learners
 from gossipfl.operator.definitions.released_settings import as_flags
 from gossipfl.operator.directory import RELEASES, Operator
@@ -45,11 +49,13 @@ from gossipfl.tasks.conflicts import check, refuse
 from gossipfl.tasks.registry import task_of
 
 
-def release_model(operator: Operator, model: UsableModel, plan: Plan) -> bytes:
+def release_model(
+    operator: Operator, model: UsableModel, plan: Plan, offers: Mapping[str, bytes] | None = None
+) -> bytes:
     """The file of a release of this model to all devices that learn.
 
-    Raises ConfigError if the model has another architecture than the cluster's, and for an invalid
-    plan.
+    offers: of the devices that answer. They have the scale of the cluster's inputs.
+    Raises ConfigError if the model would not keep its answers, and for an invalid plan.
     """
     manifest = _defined(operator)
     check({"model release", *manifest.protection.features})
@@ -57,7 +63,7 @@ def release_model(operator: Operator, model: UsableModel, plan: Plan) -> bytes:
         check({"regression release", *manifest.protection.features})
     if operator.manifests[1:] or operator.draft:
         check({"defined release", *manifest.protection.features})
-    vector = _shared(manifest, model)
+    vector = _shared(manifest, model, _find_scale(operator, offers or {}))
     members = _learners(operator)
     salt = os.urandom(SALT_BYTES)
     return operator.release(
@@ -307,7 +313,24 @@ def deliver(file: bytes, output: Path, via: Path | None, name: str = "release") 
     return home.path / name
 
 
-def _shared(manifest: object, model: UsableModel) -> NDArray[np.float32]:
+def _find_scale(operator: Operator, offers: Mapping[str, bytes]) -> Scale | None:
+    """The scale on which the nodes have agreed: from an offer, or a node on this computer."""
+    manifest = operator.manifest
+    if not manifest.pools_statistics:
+        return None
+    for offer in offers.values():
+        if scale := scale_in(offer, manifest.id, manifest.groups):
+            return scale
+    for state in (*running_states(operator), *listed_states(operator.path)):
+        with suppress(ConfigError, StateError, Untrusted):
+            model = find_model(None, state, shared=True)
+            # Before the first statistics, a node has the identity.
+            if model.manifest.id == manifest.id and model.scale and model.scale.mean.any():
+                return model.scale
+    return None
+
+
+def _shared(manifest: object, model: UsableModel, scale: Scale | None) -> NDArray[np.float32]:
     """The part of a model that the cluster gossips."""
     if not isinstance(manifest, Manifest):
         raise ConfigError("this cluster trains a model of another framework: release it there")
@@ -315,7 +338,7 @@ def _shared(manifest: object, model: UsableModel) -> NDArray[np.float32]:
         raise ConfigError(
             "a model in 8-bit integers cannot be trained: release the model from which it was made"
         )
-    found = fitted(model, manifest)
+    found = fitted(model, manifest, scale)
     fixed = manifest.split().fixed
     if (found[fixed] != manifest.initial_model()[fixed]).any():
         raise ConfigError(

@@ -85,10 +85,11 @@ class OperatorSteering:
 
     async def publish(self, model: str) -> str:
         """Release a model file of this computer, in the usual stages.  model: its path."""
+        offers = await self._viewer.offers() if self._operator.manifest.pools_statistics else {}
 
         def compose() -> bytes:
             plan = Plan(unlabelled=self._viewer.roster.unlabelled())
-            return release_model(self._operator, read_model_file(Path(model)), plan)
+            return release_model(self._operator, read_model_file(Path(model)), plan, offers)
 
         return await self._release(compose, "Release {number} is on its way to the first devices.")
 

@@ -15,6 +15,7 @@ from attrs import evolve
 
 from gossipfl.cluster.agreement import Agreement
 from gossipfl.cluster.manifest import Manifest, decode_manifest, open_agreement
+from gossipfl.data.transforms.statistics import START_OWNER, MomentSet
 from gossipfl.errors import StateError, Untrusted
 from gossipfl.runtime.state.definition import EARLIER, MACHINES, TITLED
 from gossipfl.runtime.state.home import Home
@@ -93,10 +94,12 @@ def find_learnt(home: Home, new: Manifest, more: CarryMore, *first: Path) -> dic
         with suppress(StateError, Untrusted), open_newest(path) as db:
             saved = load(db, path)
             old = _manifest_of(home, db, path, saved)
+            # The start of another cluster takes the place of the former cluster's model.
+            is_replaced = new.start is not None and path.is_relative_to(home.path / FORMER)
             model = _model_in(saved)
             has_learnt = model or saved.kept.get(ANSWERING_BASE)
             if has_learnt and isinstance(old, Manifest) and old.task_name == new.task_name:
-                learnt = _learnt(old, new, model, saved) if model else {}
+                learnt = _learnt(old, new, model, saved) if model and not is_replaced else {}
                 return learnt | more(old, new, saved)
     return {}
 
@@ -145,7 +148,21 @@ def _learnt(old: Manifest, new: Manifest, before: Carried, saved: Saved) -> dict
     has_same_inputs = (old.schema.names, old.standardise) == (new.schema.names, new.standardise)
     # Statistics under a protection were never the device's own to pass on in plain form.
     keeps_scale = has_same_inputs and old.protection == new.protection
-    carried = Carried(parameters, before.rounds, before.moments if keeps_scale else ())
+    moments = _start_moments(old, new, before) + (before.moments if keeps_scale else ())
+    carried = Carried(parameters, before.rounds, moments)
     found = {CARRIED: carried.encode()}
     is_same = old.schema == new.schema and np.array_equal(parameters, before.parameters)
     return found | _only(saved.kept, LEARNT) if is_same else found
+
+
+def _start_moments(old: Manifest, new: Manifest, before: Carried) -> tuple[bytes, ...]:
+    """A definition has no start, but the model still needs the scale that came with it."""
+    from gossipfl.answers.translating import translate_scale  # most nodes never switch
+
+    kept = MomentSet(old.groups, given=old.given_scale)
+    for entry in map(kept.decode, before.moments):
+        if entry.owner == START_OWNER:
+            kept.add(entry)
+    if not new.pools_statistics or not (old.has_given_scale or kept.entries()):
+        return ()
+    return (translate_scale(kept.scale(), old, new).as_moments().encode(),)

@@ -7,6 +7,7 @@ from attrs import evolve
 import gossipfl
 from gossipfl.data.recipe import ColumnRule
 from gossipfl.data.schema import Schema
+from gossipfl.data.transforms.pipeline import own_scale
 from gossipfl.data.transforms.statistics import Moments, MomentSet, apply, moments_of
 from gossipfl.exports.model_files import read_model_file
 from gossipfl.learning.rehearsal.coverage import Coverage
@@ -16,6 +17,7 @@ from gossipfl.operator.definitions.first_file import make_manifests
 from gossipfl.operator.first_node.hidden_scales import with_noised_scales
 from gossipfl.operator.releases.fitting import fitted
 from gossipfl.tasks.manifests import continued_manifest
+from gossipfl.tasks.reading import read
 from gossipfl.tasks.spec import ClusterSpec, ModelSpec
 from tests.learning.rehearsal.rows import log_of, rehearsal_of, summaries_of
 
@@ -194,4 +196,5 @@ def test_train_uses_a_position_that_a_cluster_does_not_get_from_its_model(tmp_pa
     started = continued_manifest("air", model, ModelSpec(), cluster, set())
     assert started.schema.row_columns == ("humidity",)
     (like,) = make_manifests("air", [{"target": ("dust",)}], path, lambda _: None)
-    assert len(fitted(model, like)) == like.model().parameters
+    scale = own_scale(like.standardise, read(path, schema=like.schema))
+    assert len(fitted(model, like, scale)) == like.model().parameters
