@@ -47,6 +47,9 @@ NARROW: Final = 0.03
 # That takes this share of their variance, times the rows. Chance gives about 5, and once in a
 # thousand columns this much.
 EXPLAINED_ROWS: Final = 20.0
+# A slow drift also seems to explain classes that last for many rows. So this part of that share has
+# to remain beside the other columns.
+OWN_SHARE: Final = 0.5
 # Of a translation, for each row. With less, a piece that few rows touch spoils answers beyond them.
 PIECES_PENALTY: Final = 1e-3
 LINEAR_PENALTY: Final = 1e-5
@@ -108,14 +111,20 @@ def _less(line: Term, rows: ModelRows) -> ModelRows:
     return attrs.evolve(rows, targets=errors.astype(np.float32))
 
 
-def _explains_targets(rows: ModelRows, columns: IndexArray) -> Mask:
-    """For each of these inputs, whether it tells more about the targets than chance would."""
-    readings = rows.features[:, columns].astype(np.float64)
-    order = readings.argsort(0)
-    ascending = np.take_along_axis(readings, order, 0)
+def _find_needed(readings: Float32Array, is_narrow: Mask, targets: Float64Array) -> Mask:
+    """For each narrow column, whether it explains more than chance and the other columns do."""
+    narrow = readings[:, is_narrow].astype(np.float64)
+    order = narrow.argsort(0)
+    explained = partial(explained_shares, np.take_along_axis(narrow, order, 0), order)
+    others = np.column_stack([readings[:, ~is_narrow], np.ones(len(readings))])
+    errors = targets - others @ np.linalg.lstsq(others, targets)[0]
+    is_needed = np.zeros(narrow.shape[1], np.bool_)
     # Each output is judged alone, because a rare class adds little to the variance of all.
-    shares = [explained_shares(ascending, order, x[:, None]) for x in rows.wanted().T]
-    return np.asarray(np.max(shares, axis=0) * len(rows) > EXPLAINED_ROWS)
+    for target, error in zip(targets.T, errors.T, strict=True):
+        shares = explained(target[:, None])
+        is_own = explained(error[:, None]) * error.var() > OWN_SHARE * shares * target.var()
+        is_needed |= is_own & (shares * len(readings) > EXPLAINED_ROWS)
+    return is_needed
 
 
 def translate_inputs(term: Term, inputs: Float32Array, rows: ModelRows, recipe: Recipe) -> Term:
@@ -164,9 +173,11 @@ class Frame:
         factors = 1 / np.maximum(spread, CONSTANT if recipe.pieces else DEVIATION_MIN)
         factors[recipe.readings(spec.inputs) :] = PIECES_FACTOR / recipe.size
         factors[spread < CONSTANT] = 0  # no row would correct their random weights
-        narrow = np.flatnonzero(spread[: recipe.readings(spec.inputs)] < NARROW * recipe.size)
-        if recipe.pieces and len(narrow):
-            factors[narrow] *= _explains_targets(rows, narrow)
+        readings = slice(recipe.readings(spec.inputs))
+        is_narrow = spread[readings] < NARROW * recipe.size
+        if recipe.pieces and factors[readings][is_narrow].any():
+            is_needed = _find_needed(rows.features[:, readings], is_narrow, rows.wanted())
+            factors[readings][is_narrow] *= is_needed
         levels = np.zeros(spec.outputs)
         deviations = np.ones(spec.outputs)
         if spec.loss in VALUE_LOSSES:

@@ -259,6 +259,19 @@ def test_noise_that_hardly_moves_decides_no_class_once_it_moves_as_on_other_devi
         assert judged(own, table(sides(500, 9))).accuracy > 0.8
 
 
+@pytest.mark.parametrize("episodes", [6, 24])
+def test_a_slow_drift_that_hardly_moves_decides_no_class_although_classes_last(episodes):
+    shared = learnt(table(sides(2000, 0)))
+    for seed in 1, 2, 3:
+        rng = np.random.default_rng(seed)
+        rows = sides(240, seed)
+        by_class = np.argsort(rows.targets[:, 0], kind="stable").reshape(episodes, -1)
+        rows = rows.take(rng.permutation(by_class).ravel())
+        rows.features[:, -1] = np.cumsum(rng.normal(0, 0.2, len(rows)))
+        own = own_model(narrowed(rows, -1, 1e-3), shared, has_company=False)
+        assert judged(own, table(sides(500, 9))).accuracy > 0.8
+
+
 @pytest.mark.parametrize("span", [2e-2, 1e-3])
 def test_a_column_that_hardly_moves_still_decides_the_classes_that_follow_it(span):
     rows = narrowed(sides(60, 1), 0, span)
