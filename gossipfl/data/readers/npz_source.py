@@ -44,7 +44,7 @@ def read_npz(
     given: its rate replaces the file's.
     """
     arrays = load_npz(path, needs_target=needs_target).at_rate(given.rate)
-    _check_units(path, schema, given, has_values=bool(arrays.targets.size and not schema.classes))
+    _check_units(arrays, schema, given)
     return read_arrays(arrays, schema=schema, scale=scale)
 
 
@@ -70,24 +70,25 @@ def read_npz_inputs(
     scale: of each input of a row, as the model knows it.
     """
     found = load_npz(path, needs_target=False)
-    _check_units(path, schema, given, has_values=False)
     unlabelled = without_targets(found.examples, str(path), schema, given.rate or found.rate_hz)
+    _check_units(unlabelled, schema, given)
     windows = as_windows(unlabelled, schema)
     return flat_features(str(path), windows.examples, schema, scale)
 
 
-def _check_units(path: Path, schema: Schema, given: FileFormat, *, has_values: bool) -> None:
+def _check_units(arrays: Arrays, schema: Schema, given: FileFormat) -> None:
     """Raises DataError if this device writes a column in another unit than the model has."""
     names = [name for name, *_ in other_units(schema, given)]
     own = given.own_names(schema)
+    has_values = arrays.targets.size and not schema.classes
     for name, unit in zip(schema.target, schema.units, strict=False) if has_values else ():
         key = without_unit(own.get(name, name))
         if find_change(key, name, ColumnRule(unit=unit), given) != SAME:
             names.append(name)
     if names:
         raise DataError(
-            f"{path}: this device writes {names[0]} in another unit than the model has, and an NPZ "
-            "file can be in either; give a CSV file, whose columns are converted"
+            f"{arrays.source}: this device writes {names[0]} in another unit than the model has, "
+            "and an NPZ file can be in either; give a CSV file, whose columns are converted"
         )
 
 
