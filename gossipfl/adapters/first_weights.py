@@ -44,6 +44,7 @@ ONLY_ARRAYS: Final = (
 class WeightSearch:
     """source: names the app.  arrays: the value of --arrays.  seed: for PyTorch's random layers.
 
+    may_train: whether the weights may be the result of a training, which all members would get.
     say: gets a sentence if the weights may differ from those that Flower would use.
     """
 
@@ -52,6 +53,7 @@ class WeightSearch:
     context: NodeContext
     seed: int
     arrays: str | None = None
+    may_train: bool = True
     say: Callable[[str], None] = lambda _: None
 
     def find(self, *, trained: bool) -> tuple[dict[str, Array], tuple[ArraySpec, ...]]:
@@ -96,7 +98,12 @@ class WeightSearch:
         try:
             with _seeded(self.seed):
                 return find_named(
-                    self.framework, self.source, self.arrays, self.context, trained=trained
+                    self.framework,
+                    self.source,
+                    self.arrays,
+                    self.context,
+                    trained=trained,
+                    may_train=self.may_train,
                 )
         except (ConfigError, TrainingFailed) as error:
             for library in filter(sys.modules.get, TREE_LIBRARIES):

@@ -16,7 +16,13 @@ from gossipfl.adapters.first_arrays import model_arrays, named_arrays, numbered
 from gossipfl.adapters.learner import ClientModel, ForeignLearner, ForeignModel, Trained, guarded
 from gossipfl.adapters.loading import load, make
 from gossipfl.adapters.metrics import count, evaluation, loss_in
-from gossipfl.adapters.project import find_masking, find_project, refuse_mods, with_project_settings
+from gossipfl.adapters.project import (
+    find_masking,
+    find_noise,
+    find_project,
+    refuse_mods,
+    with_project_settings,
+)
 from gossipfl.adapters.running_statistics import name_statistics
 from gossipfl.adapters.sklearn import EstimatorModel
 from gossipfl.adapters.torch import ModuleModel
@@ -184,11 +190,18 @@ def _make_task(framework: str, found: Any, context: NodeContext) -> EstimatorMod
 
 
 def find_named(
-    framework: str, source: str, arrays: str | None, context: NodeContext, *, trained: bool = False
+    framework: str,
+    source: str,
+    arrays: str | None,
+    context: NodeContext,
+    *,
+    trained: bool = False,
+    may_train: bool = True,
 ) -> dict[str, Any]:
     """The arrays that the app `source` trains, by name.
 
     trained: whether an estimator has to be fitted.
+    may_train: whether they may be the result of a client's training.
 
     `arrays` can name a function that returns them.
 
@@ -202,7 +215,7 @@ def find_named(
         found = load(source)
         named = guarded("making of arrays", _of_task, framework, found, context, trained)
     else:
-        named = _of_client(framework, source, context)
+        named = _of_client(framework, source, context, may_train=may_train)
     return name_statistics(named)
 
 
@@ -213,9 +226,11 @@ def _of_task(framework: str, found: Any, context: NodeContext, trained: bool) ->
     return model.initial_arrays()
 
 
-def _of_client(framework: str, source: str, context: NodeContext) -> dict[str, Any]:
-    """The arrays of a client: its own answer, the model in the app's modules, or those of its
-    server. Never the result of a training, because all members would get it.
+def _of_client(
+    framework: str, source: str, context: NodeContext, *, may_train: bool
+) -> dict[str, Any]:
+    """The arrays of a client: its own answer, the model in the app's modules, the arrays with which
+    its server starts, or the result of its first training.
     """
     found = load(source)
     model = guarded("start", open_model, framework, found, ArrayLayout([]), context)
@@ -225,11 +240,17 @@ def _of_client(framework: str, source: str, context: NodeContext) -> dict[str, A
         return named
     try:
         return find_offered(_modules(source), context)
-    except ConfigError:
+    except ConfigError as unknown:
         with suppress(TrainingFailed, ConfigError, ImportError):
             if found := guarded("server", arrays_of_server, find_project(source).server, context):
                 return found
-        raise
+        if not may_train or find_noise(source):  # that training would spend privacy budget
+            raise
+        with suppress(TrainingFailed, ConfigError):  # most clients need arrays for training
+            trained = guarded("training", model.train, [])
+            if trained.arrays:
+                return named_arrays(list(trained.arrays))
+        raise unknown from None
 
 
 def arrays_of_server(source: str, context: NodeContext) -> dict[str, Any]:

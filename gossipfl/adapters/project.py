@@ -100,6 +100,11 @@ def _refuse_noising(source: str) -> None:
         )
 
 
+def find_noise(source: str) -> str:
+    """The names by which a client adds noise itself, or ""."""
+    return _find_names(source, OWN_NOISE)
+
+
 def refuse_mods(source: str) -> None:
     """Raises ConfigError if the project has mods, which a bare client lacks. Any can add noise."""
     for node in _read_nodes(source):
@@ -118,7 +123,7 @@ def plan_trainings(source: str, given: Settings, rounds: int | None) -> int | No
 
     rounds: the value of --rounds. It ends the node anyway, but a kill makes it repeat rounds.
     """
-    noise = _find_names(source, OWN_NOISE)
+    noise = find_noise(source)
     if rounds is not None:
         return rounds if rounds and noise else None
     planned = read_server(source, given).rounds()

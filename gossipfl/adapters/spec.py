@@ -104,6 +104,7 @@ class AppSpec:
             context=context,
             seed=seed,
             arrays=self.arrays,
+            may_train=not is_summed,
             say=_note,
         )
         named, specs = search.find(trained=cluster.start is not None)

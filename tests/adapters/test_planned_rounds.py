@@ -11,6 +11,8 @@ import trio
 from attrs import evolve
 
 import gossipfl
+from gossipfl.adapters.context import NodeContext
+from gossipfl.adapters.frameworks import find_named
 from gossipfl.adapters.project import Server, plan_trainings, refuse_mods
 from gossipfl.cli.status import _state
 from gossipfl.errors import ConfigError
@@ -93,6 +95,19 @@ def test_an_app_with_noise_needs_a_number_of_rounds(project, noise):
     assert plan_trainings(app, {}, 5) == 5
     assert plan_trainings(app, {}, 0) is None
     assert plan_trainings(project("ServerConfig(num_rounds=find())"), {}, None) is None
+
+
+def test_only_an_app_without_noise_trains_for_its_first_weights(project):
+    only_trains = """
+def untold(self, config): return []
+def train(self, parameters, config): return [np.ones(8, "float32")], 100, {}
+Client.get_parameters, Client.fit = untold, train
+"""
+    context = NodeContext(node_id=0, node_config={}, run_config={})
+    (weights,) = find_named("numpy-client", project(more=only_trains), None, context).values()
+    assert weights.tolist() == [1] * 8
+    with pytest.raises(ConfigError, match="--arrays"):
+        find_named("numpy-client", project(more=only_trains + OPACUS), None, context)
 
 
 @pytest.mark.parametrize(

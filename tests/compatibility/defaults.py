@@ -54,6 +54,7 @@ def plain(settings: Any) -> dict[str, Any]:
     }
     if hasattr(settings, "usual_interval_s"):  # since 0.6, the default pace varies around it
         values["interval_s"] = settings.usual_interval_s
+        values["rounds"] = settings.rounds or 0  # both mean no end, except for a Flower project
     return values
 
 
