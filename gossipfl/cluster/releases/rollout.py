@@ -131,6 +131,7 @@ class Rollout[T]:
         self.signed = b""
         self.adopted = 0
         self.reports: ReportTable  # only with a release
+        self.content: Content  # likewise
         self.former: ReportTable | None = None
         self.former_signed = b""
         self._former_content: Content | None = None  # until it is adopted

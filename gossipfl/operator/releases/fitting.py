@@ -249,7 +249,8 @@ def _common_inputs(model: Schema, cluster: Schema) -> IndexArray:
 
 def _coarse(scale: Scale) -> Scale:
     mean, variance = round_moments(scale.mean, scale.inverse_deviation**-2)
-    return Scale(mean=mean, inverse_deviation=1 / np.sqrt(np.where(variance > 0, variance, 1)))
+    variance[variance == 0] = 1  # a constant input keeps its unit
+    return Scale(mean=mean, inverse_deviation=np.reciprocal(np.sqrt(variance)))
 
 
 def _lanes(schema: Schema) -> list[tuple[str, str]]:
