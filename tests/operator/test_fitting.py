@@ -24,6 +24,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.exports.model_files import write_model_file
 from gossipfl.learning.models.layers import GRU, Conv1D, Dense, Layer
 from gossipfl.learning.models.sequential import perceptron
+from gossipfl.operator.definitions.first_file import make_manifests
 from gossipfl.operator.releases.differences import find_differences
 from gossipfl.operator.releases.fitting import fitted
 from gossipfl.tasks.manifests import make_manifest
@@ -352,3 +353,17 @@ def test_forecasts_fit_only_clusters_of_their_task_and_baseline():
         fitted(TrainedModel(model, model.initial_model(), scale), released)
     next_row = attrs.evolve(released, schema=attrs.evolve(old, ahead=0))
     assert "its task is forecasting, not regression" in find_differences(released, next_row)
+
+
+@pytest.mark.long
+def test_a_model_with_a_position_that_stays_on_the_device_is_released(tmp_path):
+    rng = np.random.default_rng(0)
+    speed = rng.uniform(0, 20, 200)
+    table = np.c_[speed, rng.normal((47.3124, 3.4569), 5e-5, (200, 2)), rng.normal(10 * speed, 2)]
+    path = tmp_path / "mower.csv"
+    np.savetxt(path, table, "%.6f", ",", header="speed,latitude,longitude,power", comments="")
+    model = gossipfl.train(path, target="power").trained
+    (cluster,) = make_manifests("lawns", [{"target": ("power",)}], path, lambda _: None)
+    assert (len(model.manifest.schema.row_columns), cluster.schema.row_columns) == (3, ("speed",))
+    scale = agreed_scale(path, cluster)
+    assert error_on(path, TrainedModel(cluster, fitted(model, cluster, scale), scale)) < 2.5

@@ -211,8 +211,10 @@ class _Match:
         is_seen = self._here < weights.shape[1]  # a filter has only the first rows of a window
         here, there = self._here[is_seen], self._there[is_seen]
         fresh[:, there] = weights[:, here] * (self._inverse[here] / inverse[there])
-        # The model's inputs where those of the cluster are 0. A reading that it lacks counts as 0.
-        readings = np.zeros(len(self._mean))
+        # The model's inputs where those of the cluster are 0. A reading that it lacks has its mean,
+        # and running means are 0, as for a single row.
+        readings = self._mean.copy()
+        readings[len(readings) - network.manifest.schema.history_width :] = 0
         readings[self._here] = mean[self._there] - self._shifts
         constants = ((readings - self._mean) * self._inverse)[: weights.shape[1]]
         bias = found[middle:end] + weights[:, : len(constants)] @ constants
