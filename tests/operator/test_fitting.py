@@ -232,9 +232,7 @@ def test_a_model_of_other_rows_computes_the_same(
     released = TrainedModel(cluster, fitted(model, cluster), scale)
     expected = model.outputs(rows_of(both, model.manifest).features)
     found = released.outputs(rows_of(both, cluster).features)
-    # Other replacements of missing readings are not made up for exactly.
-    most = 0.05 if second["gaps"] else 2e-3
-    np.testing.assert_allclose(found, expected, atol=most * np.abs(expected).max())
+    np.testing.assert_allclose(found, expected, atol=2e-3 * np.abs(expected).max())
 
 
 def test_clusters_that_agree_on_a_scale_get_the_weights_as_they_are(tmp_path: Path) -> None:

@@ -180,6 +180,9 @@ class _Match:
         ranks = (scores.argsort(0).argsort(0) + 0.5) / count
         # Switches and texts give inputs of 0 or 1, whose variance follows from their mean.
         is_binary = np.isclose(mean * (1 - mean), deviation**2, rtol=0.05, atol=0)
+        is_binary |= np.resize(
+            [part == "missing" for _, part in _lanes(manifest.schema)], len(mean)
+        )
         rows = np.where(is_binary, ranks > 1 - mean, mean + scores * deviation)
         for place, knots in enumerate(manifest.schema.knots):
             values = mean[place] + np.array(knots) / UNIT * deviation[place]
@@ -218,7 +221,26 @@ class _Match:
         readings[self._here] = mean[self._there] - self._shifts
         constants = ((readings - self._mean) * self._inverse)[: weights.shape[1]]
         bias = found[middle:end] + weights[:, : len(constants)] @ constants
+        # The mark of a missing number makes up for another replacement.
+        own_fills = _seen_fills(network.manifest, network.scale)
+        fills = _seen_fills(cluster, self.scale)
+        for own, other in zip(here.tolist(), there.tolist(), strict=True):
+            if own in own_fills and other in fills:
+                seen = fills[other] * self._inverse[own] / inverse[other] + constants[own]
+                effect = weights[:, own] * (own_fills[own] - seen)
+                fresh[:, other + 1] += effect / inverse[other + 1]
+                bias += effect * mean[other + 1]
         return np.concatenate([found[:start], fresh.ravel(), bias, found[end:]], dtype=np.float32)
+
+
+def _seen_fills(manifest: Manifest, scale: Scale | None) -> dict[int, float]:
+    """For the input of each number with a mark, what the model sees if the reading is missing."""
+    schema = manifest.schema
+    rules = zip(schema.recipe, schema.places, strict=False)
+    numbers = [places[0] for rule, places in rules if rule.marked and not rule.values]
+    row = _with_fills(np.ones((1, schema.inputs)), schema)
+    seen = transform(manifest.input_basis(), row, scale)[0]
+    return {place: float(seen[place]) for place in numbers if schema.inputs == schema.width}
 
 
 def _with_fills(rows: Float64Array, schema: Schema) -> Float32Array:
