@@ -321,3 +321,14 @@ async def test_a_save_that_fails_loses_no_row_of_a_lot(autojump_clock, cluster, 
             patch.setattr(ResultStore, "save_requests", refuse)
             assert (await call(hall, "learn", {"id": "lot", "value": 19}))["status"] == 503
         assert await give(hall, 19) == 5
+
+
+@pytest.mark.parametrize("wrong", [{"id": "lot", "value": x} for x in (None, [1])])
+async def test_a_refused_request_replaces_no_result_of_its_call(
+    autojump_clock, cluster, hall, wrong
+):
+    async with cluster.open():
+        await send(hall, "predict", [row(1), row(2)])
+        replies = await call(hall, "learn", [wrong, {"id": "lot", "value": 19}, wrong])
+        assert [reply.get("rows") for reply in replies] == [None, 2, None]
+        assert [value for *_, value in stored(hall)] == [19, 19]

@@ -289,13 +289,10 @@ class Endpoint:
         asked = await ids.recall_waiting(requests)
         results = {at: x for at, x in enumerate(requests) if not has_readings(x, stage.targets)}
         known = {**await ids.recall(results.values()), **asked}
-        # A lot can be large, so it gets only the last of the results that a call has for it.
-        names = {at: str(x["id"]) for at, x in results.items() if x.keys() >= {"id", "value"}}
-        lasts = {name: at for at, name in names.items()}
-        followed = {at: lasts[name] for at, name in names.items() if at != lasts[name]}
         corrections = () if stage.has_log else requests
         timed = await ids.recall_timed(corrections, stage.zone)
         await stage.prepare(requests)
+        followed = self._find_followed(results)
         replies: dict[int, Document] = {}
         lots: dict[int, list[Result]] = {}
         remarks: dict[int, Remarks] = {}
@@ -338,6 +335,17 @@ class Endpoint:
         for overflow in joined.overflows:
             waiting.note_dropped(overflow.keys)
         return in_order
+
+    def _find_followed(self, results: dict[int, Any]) -> dict[int, int]:
+        """A lot can be large, so only the last valid result for an id is read. This finds it."""
+        names = {}
+        for place, request in results.items():
+            with suppress(Refusal):
+                if "id" in request:
+                    self._stage.read_values(read_truth(request, self._stage.zone).value)
+                    names[place] = str(request["id"])
+        lasts = {name: place for place, name in names.items()}
+        return {place: lasts[name] for place, name in names.items() if place != lasts[name]}
 
     def _read_results(
         self, request: Any, waiting: WaitingIds, lots: Lots, timed: TimedLessons
