@@ -164,9 +164,8 @@ class TrainingRows:
 
         store = self.lessons_path.name if self.lessons_path else ""
         marks = self.folder.taught.marks if isinstance(self.folder, Source) else {}
-        return LessonHistory.read(
-            records, store, marks, neighbours, self.readings if store else None
-        )
+        readings = self.readings if store else None
+        return LessonHistory.read(records, store, marks, neighbours, readings)
 
     def relabel(self, joined: "Joined", *, is_start: bool = False) -> Dataset | None:
         """`Readings.relabel` for each part, without the examples of maintenance windows.

@@ -1,5 +1,7 @@
 """A row that is both in a private node's log and among its lessons spends its budget once."""
 
+import os
+
 import numpy as np
 import pytest
 import trio
@@ -10,6 +12,12 @@ from gossipfl.common.time_units import DAY_S
 from tests.simulation.cluster import until
 from tests.simulation.test_lessons import call, teach
 from tests.simulation.test_private_lives import LEARNING_S, Life
+
+
+@pytest.fixture(autouse=True)
+def _without_syncs(monkeypatch):
+    """Each step syncs the ledger, and no test here cuts the power."""
+    monkeypatch.setattr(os, "fsync", lambda _: None)
 
 
 class BothWays(Life):
@@ -31,7 +39,7 @@ class BothWays(Life):
         await trio.sleep(3)
         self._skipped_s += 35 * DAY_S * (self._per == "day")
         await trio.sleep(2)
-        await until(self._is_idle, within_s=4 * LEARNING_S)
+        await until(self._is_idle, within_s=4 * LEARNING_S, every_s=1)
 
     def _is_idle(self):
         return not any(x["learning_rows"] for x in self.node.status()["privacy"]["batches"])
@@ -39,12 +47,14 @@ class BothWays(Life):
     async def begin(self):
         await until(lambda: self.losses.calls["blurred"] >= 50, within_s=2 * LEARNING_S)
 
+    def read_arrays(self):
+        return decode_courses(self.node.home.used_rows.read_bytes(), "")
+
     def forget_log(self):
         """Leaves the arrays that release 0.13 has."""
-        path = self.node.home.used_rows
-        arrays = decode_courses(path.read_bytes(), "")
-        former = {x: arrays[x] for x in arrays if not x.startswith(("log ", "doubles "))}
-        path.write_bytes(encode_courses(former))
+        arrays = self.read_arrays()
+        former = {x: arrays[x] for x in arrays if not x.startswith(("log ", "taught "))}
+        self.node.home.used_rows.write_bytes(encode_courses(former))
 
     async def check(self):
         """The promise holds, and new rows of both kinds are still learnt."""
@@ -100,6 +110,35 @@ async def test_a_log_repeats_lessons(tmp_path, monkeypatch, autojump_clock, per,
         life._skipped_s += 60 * DAY_S
         await life.end_steps()
         await life.check()
+
+
+async def test_a_withdrawal_leaves_no_budget_for_the_copy_in_the_log(
+    tmp_path, monkeypatch, autojump_clock
+):
+    life = BothWays(tmp_path, monkeypatch)
+    async with life.cluster.open():
+        await life.begin()
+        rows = life._measure(200)
+        await life.teach_rows(rows, "untimed", id="lot")
+        await life.end_steps()
+        reply = await call(life.node, "learn", {"id": "lot", "withdraw": True})
+        assert reply["withdrawn"] == len(rows)
+        life._write(rows)
+        await life.end_steps()
+        await life.check()
+
+
+async def test_a_restart_keeps_no_marks_of_unused_lessons(tmp_path, monkeypatch, autojump_clock):
+    life = BothWays(tmp_path, monkeypatch, has_log=False)
+    async with life.cluster.open():
+        await life.teach_rows(life._measure(400))
+        await until(lambda: life.losses.calls["blurred"], within_s=100)
+        before = life.read_arrays()
+        await life.teach_rows(life._measure(5))
+        await life.restart()
+        await trio.sleep(2)
+        (name,) = (name for name in before if name.startswith("lessons "))
+        assert len(life.read_arrays()[name]) == len(before[name])
 
 
 async def test_rows_that_come_both_ways_at_once_are_learnt_once(

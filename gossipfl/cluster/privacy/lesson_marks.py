@@ -11,8 +11,7 @@ from gossipfl.common.arrays import Float64Array, IndexArray, Mask
 from gossipfl.data.results.marks import FIELDS, FORMER_FIELDS, Mark
 from gossipfl.data.row_keys import Keys, mixed
 
-# These precede the name of a store. Files of release 0.10 have only the first array. The second one
-# stays separate, because its absence shows that the marks have to be completed from the lessons.
+# These precede the name of a store. Files of release 0.10 have only the first array.
 LESSONS: Final = "lessons "
 FURTHER: Final = "further marks "
 # The lessons of one call arrive closer together than this. Clients divide longer lists than
@@ -82,15 +81,15 @@ class Marks:
         """The same marks, of which the others match none."""
         return Marks(self.store, self.arrivals, only(self.table, chosen[:, None]))
 
-    def keep(self, used: UsedRows) -> None:
-        """Raises StateError."""
+    def find_changes(self, used: UsedRows) -> dict[str, Keys]:
+        """The arrays that make all of them kept ones."""
         arrivals = self.arrivals.view(np.uint64)
         former = np.column_stack([arrivals, self.table[:, :FORMER_FIELDS]]).ravel()
         further = np.column_stack([arrivals, self.table[:, FORMER_FIELDS:]]).ravel()
         kept = used.read(FURTHER + self.store)
         # A correction changes a mark, and adds none.
-        if len(further) >= len(kept) and not np.array_equal(further, kept):
-            used.update({LESSONS + self.store: former, FURTHER + self.store: further})
+        is_changed = len(further) >= len(kept) and not np.array_equal(further, kept)
+        return {LESSONS + self.store: former, FURTHER + self.store: further} if is_changed else {}
 
     def __len__(self) -> int:
         return len(self.arrivals)

@@ -18,9 +18,10 @@ from gossipfl.data.row_keys import Keys, hash_cells
 from gossipfl.data.sampling.readings import Readings
 
 # These precede the name of a store in `privacy.rows`. The first array has the rows of the log that
-# can have been read, as from `_describe`. The second has the arrivals of lessons that repeat any.
+# can have been read, as from `_describe`. The second has each kept lesson's arrival, whether it
+# repeats such a row, and its hash, which so outlasts a withdrawal.
 LOG: Final = "log "
-DOUBLES: Final = "doubles "
+TAUGHT: Final = "taught "
 
 
 def find_doubles(
@@ -33,23 +34,26 @@ def find_doubles(
     parts = [*filter(None, readings.with_blanks()), *(days.parts() if days else ())]
     moments = np.concatenate([[], *map(moments_of_rows, parts)])
     rows = np.concatenate([np.zeros((0, 3), np.uint64), *map(_describe, parts)])
-    hashes = np.append(rows[:, 2], np.uint64(0))[find_places(moments, marks.arrivals)]
+    taught = used.read(TAUGHT + marks.store).reshape(-1, 3)
+    known = taught[:, 0].copy().view(np.float64)
+    pool = np.concatenate([rows[:, 2], taught[:, 2], np.zeros(1, np.uint64)])
+    hashes = pool[find_places(np.append(moments, known), marks.arrivals)]
     # With days, no lesson counts as part of a list, so coarse readings match none.
     arrivals = None if days else marks.arrivals
     lessons = Marks.of_rows(marks["time"] // 1000, hashes, marks["is_fine"], arrivals)
     is_logged = find_places(marks.arrivals, moments) < 0
     log = rows[is_logged]
     earlier = used.read(LOG + marks.store).reshape(-1, 3)
-    is_double = np.isin(marks.arrivals, used.read(DOUBLES + marks.store).view(np.float64))
+    is_double = np.isin(marks.arrivals, known[taught[:, 1] > 0])
     is_double |= _match(lessons, earlier)[0]
     is_first = (np.arange(len(marks)) < marks.kept) & ~is_double
     _, is_taught = _match(lessons.among(is_first), log)
     log[is_taught, 2] = 0
     is_double |= _match(lessons, log)[0]
-    doubles = marks.arrivals[is_double]
+    taught = np.column_stack([marks.arrivals.view(np.uint64), is_double, hashes])
     log = np.unique(np.concatenate([earlier, log]), axis=0)
-    arrays = {LOG + marks.store: log.ravel(), DOUBLES + marks.store: doubles.view(np.uint64)}
-    return np.append(doubles, moments[is_logged][is_taught]), arrays
+    arrays = {LOG + marks.store: log.ravel(), TAUGHT + marks.store: taught.ravel()}
+    return np.append(marks.arrivals[is_double], moments[is_logged][is_taught]), arrays
 
 
 def find_twins(used: UsedRows, marks: Marks, other: Marks, rows: Dataset) -> Float64Array:

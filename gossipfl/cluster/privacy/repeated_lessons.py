@@ -29,7 +29,6 @@ from gossipfl.cluster.privacy import logged_lessons, twin_lessons
 from gossipfl.cluster.privacy.batches.present import have_results
 from gossipfl.cluster.privacy.earlier_rows import start_of
 from gossipfl.cluster.privacy.ledger import Entry
-from gossipfl.cluster.privacy.lesson_marks import CALL_MAX as CALL_MAX
 from gossipfl.cluster.privacy.lesson_marks import (
     LESSONS,
     RUN,
@@ -97,10 +96,10 @@ class LessonHistory:
 
     def keep(self, used: UsedRows) -> None:
         """Call it before a mechanism reads any of them. Raises StateError."""
-        _, arrays = self._find_doubles()
-        if not all(np.array_equal(used.read(name), array) for name, array in arrays.items()):
+        arrays = self._find_doubles()[1] | self.marks.find_changes(used)
+        stored = {name: used.rows_of(name) for name in arrays}
+        if any(x is None or not np.array_equal(x, arrays[name]) for name, x in stored.items()):
             used.update(arrays)
-        self.marks.keep(used)
 
     def _find_doubles(self) -> tuple[Float64Array, dict[str, Keys]]:
         return logged_lessons.find_doubles(self._records.rows, self.marks, self._readings)

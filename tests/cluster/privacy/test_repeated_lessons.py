@@ -9,7 +9,8 @@ import pytest
 from gossipfl.cluster.privacy.accountant import epsilon_of
 from gossipfl.cluster.privacy.earlier_rows import spend_earlier
 from gossipfl.cluster.privacy.ledger import Account, Book, Entry
-from gossipfl.cluster.privacy.repeated_lessons import CALL_MAX, LessonHistory
+from gossipfl.cluster.privacy.lesson_marks import CALL_MAX
+from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.terms import Privacy
 from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
 from gossipfl.common.time_units import DAY_S
@@ -20,7 +21,6 @@ from gossipfl.jobs.calls.lessons import give_values, mark_question
 from gossipfl.jobs.calls.limits import BATCH_MAX
 from gossipfl.jobs.calls.requests import read_question
 from gossipfl.jobs.calls.waiting import WaitingIds
-from gossipfl.runtime.state.migrations.privacy_rows import complete_marks
 
 START_S = 1.8e9
 BUDGET = Privacy(epsilon=3).budget
@@ -324,7 +324,7 @@ def test_a_further_task_finds_the_twin_whose_value_is_among_its_readings(rng, fo
         LessonHistory.read(records, "lessons-1", used).keep(records.rows)
         arrays = {"lessons lessons-1": records.rows.rows_of("lessons lessons-1")}
         records = PrivacyRecords(records.book, UsedRows(len, arrays))
-        complete_marks(records.rows, LessonHistory.read(records, "lessons-1", used))
+        LessonHistory.read(records, "lessons-1", used).keep(records.rows)
     else:
         for marks in marks_of(rows, [0.0] * 10, START_S), used:
             LessonHistory.read(records, "lessons-1", marks).keep(records.rows)

@@ -18,7 +18,7 @@ The other files of a node state no format, or need more than the directory has. 
 their step when it opens them:
 
 lesson_lines.py     the lessons and results of releases 0.8 and 0.9
-privacy_rows.py     `privacy.rows` of 0.9 and 0.10. It needs the rows of the job.
+privacy_rows.py     `privacy.rows` of 0.9 to 0.13. It needs the rows of the job.
 addresses.py        values in which releases up to 0.5 named an address. It needs the addresses.
 split.py            the validation rows of 0.1. It needs the rows of the job.
 saved_settings.py   `saved.toml` of 0.11

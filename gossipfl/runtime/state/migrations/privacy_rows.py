@@ -17,11 +17,10 @@ from gossipfl.cluster.privacy.batches.budget import BatchBudget
 from gossipfl.cluster.privacy.batches.new_rows import NewRows
 from gossipfl.cluster.privacy.batches.present import Present
 from gossipfl.cluster.privacy.ledger import ALWAYS, REPORTS
-from gossipfl.cluster.privacy.lesson_marks import FURTHER, LESSONS
 from gossipfl.cluster.privacy.logged_lessons import LOG
 from gossipfl.cluster.privacy.repeated_lessons import LessonHistory
 from gossipfl.cluster.privacy.spending import Traces, spent_by
-from gossipfl.cluster.privacy.used_rows import PrivacyRecords, UsedRows
+from gossipfl.cluster.privacy.used_rows import PrivacyRecords
 from gossipfl.data.dataset import Dataset
 from gossipfl.data.row_keys import Keys
 
@@ -37,20 +36,12 @@ def migrate(
     known = task.read("known")
     if known.size and not task.read("early").size:
         arrays = _find_arrays_of_batches(records, task, rows, machines)
-        for history, _ in machines:
-            history.keep(used)
         used.update({f"{task.reader} {name}": array for name, array in arrays.items()})
     for history, _ in machines:
-        complete_marks(used, history)
-        if known.size and used.rows_of(LOG + history.marks.store) is None:
+        # No earlier release kept the rows of a log. Those up to 0.10 also lack marks of lessons.
+        has_read = known.size or history.marks.kept
+        if has_read and used.rows_of(LOG + history.marks.store) is None:
             history.keep(used)
-
-
-def complete_marks(used: UsedRows, history: LessonHistory) -> None:
-    """Release 0.10 kept four fields of each lesson's mark. Other tasks need all of them."""
-    store = history.marks.store
-    if used.rows_of(LESSONS + store) is not None and used.rows_of(FURTHER + store) is None:
-        history.keep(used)
 
 
 def _find_arrays_of_batches(
