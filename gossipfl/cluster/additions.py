@@ -98,7 +98,7 @@ def open_additions(sealed: bytes, key: DeviceKey) -> Additions:
 
 
 def _read_ratios(ratios: object = None, *_: object) -> Ratios | None:
-    """Release 0.12 has a flag in this place, so anything but a map means that there are none."""
+    """Anything but a map means that there are none."""
     if not isinstance(ratios, dict):
         return None
     for half_life_s, ratio in ratios.values():

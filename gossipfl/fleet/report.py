@@ -136,7 +136,7 @@ def _pack(report: DeviceReport, machines: tuple[MachineReport, ...], *, has_days
     rows = [*map(row, machines)]
     rules = [each[:TEXT_MAX] for each in report.rules[:LISTED_MAX]]
     words = report.words[:LISTED_MAX]
-    # Apart from the rows, in which 0.12 would take a further field for a question.
+    # Apart from the rows, in which a viewer would take a further field for a question.
     ended = {each.name: _pack_ended(each.ended, has_days) for each in machines if each.ended}
     releases = [*map(attrs.astuple, report.releases)]
     more = [report.title, report.releases_alarms, report.withholds_alarms, ended, releases]

@@ -98,7 +98,7 @@ class Device:
 
     @property
     def releases(self) -> tuple[HeldRelease, ...]:
-        """Vitals have less of them, but come first, and also from 0.12."""
+        """Vitals have less of them, but come first."""
         number = self.vitals.release
         if self.report.releases or not number:
             return self.report.releases

@@ -14,10 +14,11 @@ from tests.fleet.statuses import status_of
 
 TODAY_S = time.mktime((2026, 12, 24, 0, 12, 0, 0, 0, -1))
 CLASS = {"target": "state", "label": "clogged", "share": 0.974, "value": None}
-CLASS |= {"unit": "", "since_s": None}
+CLASS |= {"task": "classification", "unit": "", "since_s": None}
 VALUE = {"target": "heat", "label": None, "share": None, "value": 21.349, "unit": "°C"}
+VALUE |= {"task": "regression"}
 CONDITION = {**CLASS, "target": "condition", "label": "normal", "share": None, "learnt": 1.0}
-CONDITION |= {"column": "", "expected": None, "measured": None}
+CONDITION |= {"task": "anomaly_detection", "column": "", "expected": None, "measured": None}
 AHEAD = {name: [1.0] * 24 for name in ("times_s", "values", "low", "high")}
 AHEAD |= {
     "times": ["2026-12-24T00:00"] * 24,
@@ -104,7 +105,7 @@ def test_an_unusual_reading_has_a_line_of_its_own():
 def test_the_owner_learns_that_the_weather_of_the_next_hours_is_missing():
     answer = {"state": "training", "samples": 5, "readings": 6, "files_refused": [], "drift": None}
     for unknown in (0, 9):
-        forecast = {"target": "power", "ahead": AHEAD | {"unknown": unknown}}
+        forecast = {"task": "forecasting", "target": "power", "ahead": AHEAD | {"unknown": unknown}}
         found = dict(learning_lines(answer | {"predictions": [forecast]}))
         assert ("missing" in found) == bool(unknown)
     assert "for 9 of the next 24 steps" in found["missing"]
@@ -113,7 +114,7 @@ def test_the_owner_learns_that_the_weather_of_the_next_hours_is_missing():
 def test_the_owner_learns_that_a_forecast_has_no_unit():
     answer = {"state": "training", "samples": 5, "readings": 6, "files_refused": [], "drift": None}
     for unit in ("W", ""):
-        forecast = {"target": "power", "ahead": AHEAD, "unit": unit}
+        forecast = {"task": "forecasting", "target": "power", "ahead": AHEAD, "unit": unit}
         found = dict(learning_lines(answer | {"predictions": [forecast]}))
         assert ("--unit" in found.get("unit", "")) == (not unit)
 

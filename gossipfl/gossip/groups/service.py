@@ -261,9 +261,7 @@ class GroupService:
             if isinstance(message, GroupJoin) and message.rounds > replica.rounds + YOUNG_ROUNDS:
                 self.handed = message.rounds, self.terms.decode_model(message.model)
             self._asked_s.pop(seat, None)
-            # A model takes the place of the mark. The seat is called again, and sends that then.
-            if not (self.terms.mark and isinstance(message, GroupJoin) and message.rounds):
-                self.round.host.take(seat, message)
+            self.round.host.take(seat, message)
         self.news.set()
 
     def send(self, seat: int, call: Call) -> None:

@@ -50,6 +50,6 @@ def read_receipt(
         is_equal=theirs == ours and not delivery.awaits(neighbour),
         releases=delivery.confirmed(neighbour),
         has_told_releases=delivery.has_answered(neighbour),
-        # It comes at once, and also from a member of 0.12.
+        # It comes at once, before the member's report.
         held=held and evolve(held, adopted=delivery.adopted(neighbour)),
     )

@@ -27,7 +27,7 @@ def log_alarms(
 
     begun = {each.rule for each in before.alarms if is_open(each.rule, each.since_s)}
     ends: list[Alarm | EndedAlarm] = [*after.ended]
-    # A device of 0.12 reports no end, and neither does a rule whose hours are over.
+    # A device reports no end for a rule whose hours are over.
     for gone in (x for x in before.alarms if all(x.rule != each.rule for each in after.alarms)):
         until_s = (gone.record and gone.record.until_s) or context.environment.wall_clock()
         is_seen = gone.rule in before.acknowledged

@@ -27,8 +27,6 @@ ANSWER_MAX_S: Final = 10.0
 TRIES_MAX: Final = 3
 # Number of times that a dropped entry is fetched again. One link serves it only TRIES_MAX times.
 RETURNS_MAX: Final = 16
-# Release 0.12 begins its first announcement with this.
-_NO_DIGEST: Final = b"requests"
 
 SpreadMessage = KnownMoments | MomentsUpdate | MomentsWanted
 # A message, with the place of its receiver among all present neighbours.
@@ -107,9 +105,7 @@ class Spreading[E: Spreadable]:
             contact.known.update(dict.fromkeys(contact.offered))
         self._note_known(contact, digests)
         self._note_seen(self._set.digests())
-        unknown = [
-            digest for digest in digests if digest not in self._seen and digest != _NO_DIGEST
-        ]
+        unknown = [digest for digest in digests if digest not in self._seen]
         # It can drop an entry and ask for it later, also one that it had from another node.
         contact.offered = dict.fromkeys(digests, 1) | contact.offered
         _forget_oldest(contact.offered, KNOWN_MAX)

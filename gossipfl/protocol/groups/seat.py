@@ -136,7 +136,7 @@ class Seat:
                 pledge = evolve(pledge, knows_blanks=True, repeats=self.census.repeats)
             nonce = pledge.written_into(self._nonce)
             offer = self.census.offer(rows.seen)
-            return GroupJoin(nonce, offer, self.census.totals, model=self.terms.mark)
+            return GroupJoin(nonce, offer, self.census.totals)
         self._calls.append(call)
         self._share = None
         return None

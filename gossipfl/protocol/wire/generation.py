@@ -1,7 +1,7 @@
 """Makes and reads the instance id of a node: three random bytes, a tag and a fixed mark.
 
-Release 0.12 refuses a node without such an id. The tag depends on the node's key, so that ids stay
-distinct. Its last bit shows whether the node serves a microcontroller.
+The tag depends on the node's key, so that ids stay distinct. Its last bit shows whether the node
+serves a microcontroller. Release 0.13 reads that bit only from an id with the mark.
 """
 
 import hashlib

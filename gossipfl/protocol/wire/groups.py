@@ -16,8 +16,8 @@ EDITION_MAX: Final = 2**32 - 1
 ROUNDS_MAX: Final = 2**31 - 1
 # A byte for each parameter of the largest app. Links accept only what their model needs.
 BODY_MAX: Final = 2**24 + 2**16
-# In place of a `model`: the sender knows idle seats and summaries. In a call for statistics, all
-# seats do. In a group that can have either, release 0.12 refuses members that omit this mark.
+# In place of a call's `model`: all seats know idle seats and summaries. In a group that can have
+# either, the seats refuse a call without this mark.
 CONTINUAL: Final = b"\1"
 
 

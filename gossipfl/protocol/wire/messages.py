@@ -37,7 +37,7 @@ from gossipfl.protocol.wire.teaching import KnownWords, WordsUpdate, WordsWanted
 from gossipfl.protocol.wire.viewing import LabelAnswer, LabelRequest, Report, ReportWanted
 
 PROTOCOL_VERSION: Final = 1
-# The `protocol` of a hello that has none.
+# The `protocol` of release 0.13, whose hello was the first to have one.
 FIRST_PROTOCOL: Final = 1
 SEQUENCE_MAX: Final = 2**32 - 1
 SAMPLES_MAX: Final = 2**31 - 1
@@ -89,7 +89,7 @@ class Hello:
     revocations: version of the newest revocation list.
     wish: see `Wish`. Only that of the node that opened the connection counts.
     protocol: rises with each release that needs its peers to know which messages it takes.
-        Release 0.12 omits it. Earlier releases refuse a hello that has it.
+        Releases up to 0.12 omit it, and are refused.
         Fields that later releases append are ignored.
     """
 
@@ -416,8 +416,10 @@ def _build(kind: type, body: bytes) -> Message:
     try:
         values = msgpack.unpackb(body, use_list=False, strict_map_key=True)
         count = len(_names_of(kind))
-        if kind is Hello and isinstance(values, tuple) and len(values) >= count - 1:
-            values = (*values, FIRST_PROTOCOL)[:count]
+        if kind is Hello and isinstance(values, tuple):
+            if len(values) == count - 1:
+                raise ValueError("the peer has release 0.12 or an earlier one, so upgrade it")
+            values = values[:count]
         if not isinstance(values, tuple) or len(values) != count:
             raise ValueError("wrong number of fields")
         message: Message = kind(*values)

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from gossipfl.errors import ConfigError
 from gossipfl.tasks.live.live_task import LiveTask
-from gossipfl.tasks.live.predictions import RETURN, Prediction
+from gossipfl.tasks.live.predictions import Prediction
 from gossipfl.tasks.registry import TASKS, task_class, task_of
 
 if TYPE_CHECKING:
@@ -33,15 +33,6 @@ def live_task(manifest: "Manifest | None") -> LiveTask:
 def maker_of(prediction: Prediction) -> type[LiveTask]:
     """The task that has the words for a prediction, or plain words if it is not installed here."""
     try:
-        return live_class(prediction.task or _released_task(prediction))
+        return live_class(prediction.task)
     except ConfigError:
         return LiveTask
-
-
-def _released_task(prediction: Prediction) -> str:
-    """Released nodes do not name the task. Classes have the same words as values."""
-    if prediction.learnt is not None:
-        return "anomaly_detection"
-    if prediction.target == RETURN:
-        return "reinforcement"
-    return "forecasting" if prediction.ahead or prediction.outlook else "regression"

@@ -96,7 +96,7 @@ def test_another_neighbour_is_asked_if_one_is_silent():
     node, entry = Node(0), moments(1)
     silent, honest = Contact(), Contact()
     for contact in (silent, honest):
-        node.spreading.note_announced(contact, (b"requests", entry.digest()))
+        node.spreading.note_announced(contact, (entry.digest(),))
     requests = [
         (place, message)
         for now_s in (0, 1, ANSWER_MAX_S, ANSWER_MAX_S + 1)
@@ -113,7 +113,7 @@ def test_another_neighbour_is_asked_if_one_is_silent():
 
 def test_a_neighbour_that_is_gone_is_waited_for_no_longer():
     node, gone, entry = Node(0), Contact(), moments(1)
-    node.spreading.note_announced(gone, (b"requests", entry.digest()))
+    node.spreading.note_announced(gone, (entry.digest(),))
     assert len(list(node.spreading.plan([gone], 0))) == 2
     assert list(node.spreading.plan([], 1)) == []
     assert not node.spreading.waits
@@ -124,7 +124,7 @@ def test_entries_that_do_not_exist_are_soon_forgotten():
     asked = 0
     for second in range(1000):
         digests = tuple(bytes([i]) + second.to_bytes(7, "big") for i in range(64))
-        node.spreading.note_announced(liar, (b"requests", *digests[1:]) if not second else digests)
+        node.spreading.note_announced(liar, digests[1:] if not second else digests)
         for _, message in node.spreading.plan([liar], second):
             asked += len(message.digests) * isinstance(message, MomentsWanted)
     assert asked <= 64 * 1000 / ANSWER_MAX_S
@@ -145,7 +145,7 @@ def test_a_neighbour_gets_an_entry_a_few_times_at_most():
 def test_answers_can_be_differences_to_an_entry_that_both_have():
     node, neighbour, entry = Node(0), Contact(), moments(1)
     node.spreading.greet(neighbour)
-    node.spreading.note_announced(neighbour, (b"requests", entry.digest()))
+    node.spreading.note_announced(neighbour, (entry.digest(),))
     (_, request), *_ = node.spreading.plan([neighbour], 0)
     assert request == MomentsWanted((entry.digest(),), moments(0).digest())
     node.moments.publish(moments(0))  # the answer is on its way

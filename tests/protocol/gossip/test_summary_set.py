@@ -117,6 +117,6 @@ def test_a_dropped_entry_is_not_requested_again():
     summaries = set_of(*map(sign, range(1, 1 + ENTRIES_MAX)))
     spreading = Spreading(summaries)
     extra = summaries.decode(sign(50))
-    assert spreading.note_announced(Contact(), (b"requests", extra.digest()))
+    assert spreading.note_announced(Contact(), (extra.digest(),))
     assert not spreading.add(Contact(), [extra.signed])
-    assert not spreading.note_announced(Contact(), (b"requests", extra.digest()))
+    assert not spreading.note_announced(Contact(), (extra.digest(),))

@@ -51,9 +51,9 @@ def test_a_host_that_lies_gets_no_sum_of_two_seats(hides_one):
     assert isinstance(group.answer(3, call), GroupJoin)
 
 
-def test_host_and_seats_send_the_mark_that_release_0_12_requires():
+def test_a_host_sends_the_mark_that_seats_require():
     group = group_with(20, 30, 40)
-    assert group.call().model == group.answer(0, group.call()).model == CONTINUAL
+    assert group.call().model == CONTINUAL
 
 
 def test_late_labels_count_only_together_with_new_rows_of_all_others():

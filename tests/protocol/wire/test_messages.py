@@ -295,8 +295,9 @@ def test_the_hello_of_a_later_release_is_read_up_to_its_protocol_number() -> Non
     assert decode(encode(later)[:1] + msgpack.packb([*fields, 2, "unknown"])) == later
 
 
-def test_a_hello_has_its_protocol_number_which_release_0_12_omits() -> None:
+def test_a_hello_without_a_protocol_number_is_refused_with_the_remedy() -> None:
     fields = bytes(16), "0123456789abcdef", 7411, 3, 1
     frame = encode(Hello(*fields))
     assert frame[1:] == msgpack.packb([*fields, 1])
-    assert decode(frame[:1] + msgpack.packb(fields)) == Hello(*fields)
+    with pytest.raises(RemoteProtocolError, match="an earlier one, so upgrade it"):
+        decode(frame[:1] + msgpack.packb(fields))
