@@ -642,7 +642,6 @@ class NodeConfig(Sensitivity, FormatFields):
             shuffle_interval_s=self.shuffle_interval_s,
             members_max=self.members_max,
             view=self.view,
-            view_max=self.view_max,
         )
         return settings if self.bytes_per_day is None else settings.within(self.bytes_per_day)
 

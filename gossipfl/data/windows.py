@@ -87,15 +87,6 @@ class Windowing:
         """Number of examples in this number of rows."""
         return max(0, (rows - self.rows) // self.stride + 1)
 
-    def cut(self, features: Float32Array) -> Float32Array:
-        """f32[count, length * c], C-contiguous, from f32[n, c] without a pause."""
-        return self.cut_at(features, self.firsts(len(features), np.zeros(1, np.int64)))
-
-    def targets(self, targets: Targets) -> Targets:
-        """The target of each window, for n rows without a pause."""
-        firsts = self.firsts(len(targets), np.zeros(1, np.int64))
-        return self.labels(targets, np.ones(len(targets), np.bool_), firsts)[0]
-
     def firsts(self, rows: int, starts: IndexArray) -> IndexArray:
         """i64: the first row of each example. No example contains a pause.
 

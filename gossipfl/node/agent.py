@@ -107,7 +107,6 @@ class Agent:
         self.journal = context.journal
         self.mixer = first.model.mixer
         self.machines = Machines(context, [job.machines for job in self.jobs])
-        self.alarms = self.machines.first.alarms
         self.parts = Parts(context, self.peers, self.jobs, self.machines)
         self._certificate_watch = _CertificateWatch(context, self.peers.membership)
         self._requests = _open_requests(context, self.jobs, self.peers)

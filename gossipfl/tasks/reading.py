@@ -33,28 +33,16 @@ def read_inputs(path: Path, schema: Schema, given: FileFormat, scale: Scale | No
     return task_of(schema).builder.read_inputs(path, given, scale)
 
 
-def infer_schema(
-    path: Path | Arrays,
-    target: str | tuple[str, ...] | None = None,
-    windowing: Windowing = WHOLE_ROWS,
-) -> Schema:
+def infer_schema(path: Path | Arrays, target: str | tuple[str, ...] | None = None) -> Schema:
     """The schema that fits a file. All files except NPZ need the name of their `target` column."""
     if isinstance(path, Arrays):
-        if windowing != WHOLE_ROWS:
-            raise DataError(
-                f"{path.source}: rows of arrays are examples already; cut windows before"
-            )
         return infer_array_schema(path)
     if is_npz(path):
-        if windowing != WHOLE_ROWS:
-            raise DataError(
-                f"{path}: the rows of an NPZ file are windows already; cut windows from a CSV"
-            )
         return infer_npz_schema(path)
     if target is None:
         raise DataError(f"{path}: name the column to predict, as target")
     targets = (target,) if isinstance(target, str) else target
-    return propose_schema(path, targets, windowing).schema
+    return propose_schema(path, targets).schema
 
 
 def propose_schema(

@@ -10,7 +10,7 @@ from gossipfl.data.schema import Schema
 from gossipfl.data.streaming.stream import stream_rows
 from gossipfl.data.windows import Windowing
 from gossipfl.errors import ConfigError, DataError
-from gossipfl.tasks.reading import infer_schema, read
+from gossipfl.tasks.reading import infer_schema, propose_schema, read
 
 windowings = st.builds(
     Windowing,
@@ -18,6 +18,18 @@ windowings = st.builds(
     stride=st.integers(1, 7),
     horizon=st.integers(0, 4),
 )
+
+
+NO_PAUSES = np.zeros(1, np.int64)
+
+
+def cut(windowing, features):
+    return windowing.cut_at(features, windowing.firsts(len(features), NO_PAUSES))
+
+
+def targets_of(windowing, targets):
+    firsts = windowing.firsts(len(targets), NO_PAUSES)
+    return windowing.labels(targets, np.ones(len(targets), np.bool_), firsts)[0]
 
 
 @given(windowings, st.integers(1, 40), st.integers(1, 3))
@@ -29,13 +41,13 @@ def test_windows_match_their_definition(windowing, rows, columns):
     assert windowing.count(rows) == len(starts)
     if not starts:
         return
-    found = windowing.cut(features)
+    found = cut(windowing, features)
     expected = [features[s : s + length].ravel() for s in starts]
     np.testing.assert_array_equal(found, expected)
     assert found.flags.c_contiguous
     assert found.dtype == np.float32
     ahead = [targets[s + length - 1 + horizon] for s in starts]
-    assert windowing.targets(targets).tolist() == ahead
+    assert targets_of(windowing, targets).tolist() == ahead
 
 
 @given(windowings, st.integers(1, 40))
@@ -44,7 +56,7 @@ def test_a_stream_gives_the_same_windows_as_a_file(windowing, rows):
     rolled = list(windowing.roll((line, row) for line, row in enumerate(features.tolist())))
     count = windowing.count(rows)
     if count:
-        np.testing.assert_array_equal([row for _, row in rolled[:count]], windowing.cut(features))
+        np.testing.assert_array_equal([row for _, row in rolled[:count]], cut(windowing, features))
     # A stream also gives the newest windows, whose targets are not known yet.
     assert len(rolled) >= count
     assert all(line == row[-1] // 2 for line, row in rolled)
@@ -53,7 +65,7 @@ def test_a_stream_gives_the_same_windows_as_a_file(windowing, rows):
 def test_the_majority_labels_a_window_and_ties_go_to_the_first_class():
     windowing = Windowing(length=4, stride=4, label="majority")
     labels = np.array([2, 2, 0, 1, 1, 0, 1, 0, 2, 2, 2])
-    assert windowing.targets(labels).tolist() == [2, 0]
+    assert targets_of(windowing, labels).tolist() == [2, 0]
 
 
 @pytest.mark.parametrize(
@@ -102,7 +114,9 @@ def series(tmp_path):
 
 
 def test_a_file_is_read_in_windows(series):
-    schema = infer_schema(series, "what", Windowing(length=4, stride=3, label="majority"))
+    schema = propose_schema(
+        series, ("what",), Windowing(length=4, stride=3, label="majority")
+    ).schema
     assert (schema.inputs, schema.columns, schema.classes) == (8, ("t", "v"), ("move", "rest"))
     found = read(series, schema=schema)
     assert found.features.tolist() == [
@@ -116,7 +130,7 @@ def test_a_file_is_read_in_windows(series):
 
 
 def test_forecasts_use_the_past_of_the_target(series):
-    schema = infer_schema(series, "v", Windowing(length=2, stride=1, horizon=3))
+    schema = propose_schema(series, ("v",), Windowing(length=2, stride=1, horizon=3)).schema
     assert schema.columns == ("t", "v", "what")
     assert [rule.kind for rule in schema.recipe] == ["number", "number", "category"]
     schema = Schema(columns=("t", "v"), target="v", windowing=schema.windowing)
@@ -137,11 +151,11 @@ def test_several_columns_can_be_predicted(series, tmp_path):
 
 def test_a_too_short_series_is_refused(series):
     with pytest.raises(DataError, match="10 rows, but one example takes 11; record longer"):
-        infer_schema(series, "what", Windowing(length=9, stride=9, horizon=2))
+        propose_schema(series, ("what",), Windowing(length=9, stride=9, horizon=2))
 
 
 def test_windows_above_the_memory_limit_are_refused(series, monkeypatch):
-    schema = infer_schema(series, "what", Windowing(length=4))
+    schema = propose_schema(series, ("what",), Windowing(length=4)).schema
     monkeypatch.setattr("gossipfl.data.preprocessing.examples.EXAMPLES_BYTES_MAX", 100)
     with pytest.raises(DataError, match="raise the stride"):
         read(series, schema=schema)
@@ -154,8 +168,6 @@ def test_npz_files_contain_complete_windows(tmp_path):
         columns=("a", "b"), target="y", classes="01", windowing=Windowing(length=4, stride=2)
     )
     assert read(tmp_path / "w.npz", schema=schema).features.shape == (3, 8)
-    with pytest.raises(DataError, match="are windows already"):
-        infer_schema(tmp_path / "w.npz", "y", Windowing(length=4))
 
 
 def test_a_stream_yields_each_row_without_waiting_for_the_next():

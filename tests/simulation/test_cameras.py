@@ -83,7 +83,7 @@ async def test_a_change_is_worded_named_and_recognised_and_a_covered_camera_is_a
         await viewer.take_release(groups_of(operator))
         offers = read_offers(operator, await viewer.offers())
         planned = plan_for(operator, *offers, task_list.tasks_of(operator))
-        await viewer.take_definition(task_list.define(operator, planned.tasks).signed)
+        await viewer.context.definitions.take(task_list.define(operator, planned.tasks).signed)
         await until(lambda: all(x.found("anomaly.ready") for x in cluster.machines), within_s=900)
         await until(lambda: a.node.status()["rounds"] > 50, within_s=900)
         states = {x.agent.jobs[0].context.progress.group.state for x in cluster.machines}

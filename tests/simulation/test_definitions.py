@@ -64,7 +64,7 @@ async def test_devices_wait_together_and_learn_once_the_viewer_brings_a_definiti
         with pytest.raises(StateError, match=r"no model yet\. It records"):
             answered_model(nodes[0].agent.report_model(), FIRST)
 
-        await viewer.take_definition(cluster.sign(1, FIRST))
+        await viewer.context.definitions.take(cluster.sign(1, FIRST))
         used = {Standing(each.name, 1, True) for each in cluster.machines}
         await until(lambda: set(viewer.links.reports.values()) == used, within_s=5)
         await until(lambda: all(each.runs(FIRST) for each in [*nodes, seed]), within_s=60)
@@ -315,13 +315,13 @@ async def test_the_alarms_of_a_viewer_follow_each_definition(cluster, autojump_c
     values = evolve(FIRST, schema=Schema(columns=("x", "y"), target="z"), show_predictions=True)
     async with cluster.open():
         viewer = cluster.watch(alarm=["not right for 0 s"])
-        await viewer.take_definition(cluster.sign(1, evolve(FIRST, show_predictions=True)))
+        await viewer.context.definitions.take(cluster.sign(1, evolve(FIRST, show_predictions=True)))
         await until(lambda: "a" in shown(viewer) and bool(shown(viewer)["a"].alarms), within_s=200)
         viewer.timeline.settled_s = 0
-        await viewer.take_definition(cluster.sign(2, values))
+        await viewer.context.definitions.take(cluster.sign(2, values))
         await until(lambda: not shown(viewer)["a"].alarms, within_s=10)
         assert "watches nothing: no class or column 'right'" in viewer.view().notice
-        await viewer.take_definition(cluster.sign(3, evolve(FIRST, show_predictions=True)))
+        await viewer.context.definitions.take(cluster.sign(3, evolve(FIRST, show_predictions=True)))
         await until(lambda: "watches nothing" not in viewer.view().notice, within_s=10)
     assert [x.subject for x in viewer.timeline.marks if x.kind == "definition"] == ["2", "3"]
     assert [x.turn.value for x in told if isinstance(x, Lapse)] == ["watch.lost", "watch.resumed"]
@@ -332,7 +332,7 @@ async def test_an_alarm_that_a_definition_lacks_is_a_problem(cluster, autojump_c
     async with cluster.open():
         await a.device.take_definition(cluster.sign(1, FIRST))
         await until(lambda: a.status()["rounds"] > 0, within_s=200)
-        assert a.agent.alarms.rules == ("x > 8",)
+        assert a.agent.machines.first.alarms.rules == ("x > 8",)
         assert "“unusual” watches nothing" in a.status()["problems"][0]["problem"]
 
 
@@ -354,7 +354,7 @@ async def test_a_viewer_keeps_its_chart_over_a_restart_with_a_new_definition(
         viewer = cluster.watch()
         await until(lambda: viewer.links.reports, within_s=60)
         viewer.timeline.settled_s = 0  # the wall clock stands still
-        await viewer.take_definition(cluster.sign(1, FIRST))
+        await viewer.context.definitions.take(cluster.sign(1, FIRST))
         await until(lambda: viewer.timeline.curves, within_s=120)
     device = ViewerDevice(viewer.context.config)
     restored = device.make_viewer().timeline

@@ -102,7 +102,7 @@ async def test_a_group_gets_from_live_sensors_to_alarms_and_forecasts_with_masks
         )
         assert (await plan()).renewed == planned.renewed  # the shares are repeated
 
-        await viewer.take_definition(task_list.define(operator, planned.tasks).signed)
+        await viewer.context.definitions.take(task_list.define(operator, planned.tasks).signed)
         await until(lambda: all(len(x.agent.jobs) == 2 for x in machines), within_s=300)
         await until(lambda: all(n >= 30 for x in machines for _, n in job_states(x)), within_s=3600)
         assert {state for x in machines for state, _ in job_states(x)} == {"training"}

@@ -82,7 +82,7 @@ async def test_definitions_keep_the_answers_of_the_start(autojump_clock, tmp_pat
         await until(lambda: all(each.runs(start.manifest) for each in nodes), within_s=60)
         later = resting("x", "y", units=6), resting("x", "y", "z", units=6)
         for number, manifest in enumerate(later, 2):
-            await viewer.take_definition(cluster.sign(number, manifest))
+            await viewer.context.definitions.take(cluster.sign(number, manifest))
             await until(lambda now=manifest: all(x.runs(now) for x in nodes), within_s=120)
             await trio.sleep(60)
             for model in map(shared_model, nodes):

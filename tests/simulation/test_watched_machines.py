@@ -154,7 +154,9 @@ async def test_labels_need_a_viewer_and_an_owner_who_shows_predictions(
     async with rooms(tmp_path, monkeypatch, hide_predictions=True, alarm=["air > 1"]) as cluster:
         viewer, peer = cluster.watch(), cluster.watch("other", role="peer")
         await until(lambda: all(len(shown(each)) == 4 for each in (viewer, peer)), within_s=60)
-        await until(lambda: bool(cluster.machines[1].agent.alarms.present), within_s=60)
+        await until(
+            lambda: bool(cluster.machines[1].agent.machines.first.alarms.present), within_s=60
+        )
         await trio.sleep(10)
         hidden = shown(viewer)["room3"]
         assert (hidden.predictions, hidden.alarms, hidden.alarm_rules) == ((), (), ())
@@ -346,7 +348,7 @@ async def warm_before_a_model(
     async with cluster.open():
         viewer = cluster.watch()
         await trio.sleep(60)
-        assert pi.agent.alarms.present
+        assert pi.agent.machines.first.alarms.present
         assert not pi.agent.context.job.has_model
         assert (pi.agent.context.definitions.newest is None) == (defined is None)
         yield viewer

@@ -39,17 +39,13 @@ class Network:
         """The features f32[1600] of one picture."""
         return np.asarray(self._run(picture[None], OUTPUT)[0][0])
 
-    def maps(self, picture: Picture) -> tuple[Float32Array, ...]:
-        """f32[height / stride, width / stride, channels] for `graph.STRIDES` and `CHANNELS`."""
-        return tuple(each[0] for each in self.batch_maps(picture[None]))
-
     def features_and_map(self, picture: Picture, number: int) -> tuple[Float32Array, Float32Array]:
-        """`features` and one of the `maps`, in the time of one."""
+        """`features` and one of the `batch_maps`, in the time of one."""
         features, found = self._run(picture[None], OUTPUT, MAPS[number])
         return features[0], found[0].transpose(1, 2, 0)
 
     def batch_maps(self, pictures: Picture) -> tuple[Float32Array, ...]:
-        """As `maps`, with a first axis for the pictures. It is faster for many small ones."""
+        """f32[n, height / stride, width / stride, channels] for `graph.STRIDES` and `CHANNELS`."""
         return tuple(each.transpose(0, 2, 3, 1) for each in self._run(pictures, *MAPS))
 
     def _run(self, pictures: Picture, *outputs: str) -> list[Float32Array]:

@@ -406,10 +406,6 @@ class Trainer:
         """What adapts `parameters` f32[d] to the training rows, or the newest; see offsets.py."""
         return find_offsets(self._rows.take(slice(-self._newest, None)), parameters)
 
-    def predict(self, parameters: Vector, features: Vector) -> Vector:
-        """The logits, or values in their unit, f32[n, outputs] for `features` f32[n, inputs]."""
-        return predict(self.spec, parameters, features)
-
     def is_sound(self, parameters: Vector) -> bool:
         """Whether training can continue from `parameters` f32[d].
 

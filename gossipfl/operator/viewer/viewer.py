@@ -152,11 +152,6 @@ class Viewer:
         """Spread a release. Raises Untrusted."""
         await self.delivery.publish(file, list(self.links.mesh))
 
-    async def take_definition(self, signed: bytes) -> None:
-        """Store a definition, and send it to all members that lack it. Raises Untrusted."""
-        assert self.context.definitions is not None
-        await self.context.definitions.take(signed)
-
     async def offers(self, targets: bytes = b"") -> dict[str, bytes]:
         """Ask the linked members for their columns; by their names. See `Offers.collect`."""
         self._offers = await self.links.offers.collect(self.delivery.groups(), targets)

@@ -48,7 +48,7 @@ class Host:
     """In each round: send `call` to the seats that are `missing`, and `take` their answers. Repeat
     this until it `is_summing`, then `finish`. Its own seat is one like the others.
 
-    totals: the newest that it knows.  sums: number of finished ones.
+    totals: the newest that it knows.
     grown: how many seats have rows for a new edition. The sum does not show which.
     rehearsed: see `Totals`. A change begins a new session after the next sum.
     """
@@ -63,7 +63,6 @@ class Host:
         self._size = size
         self._kind = EpochSession if terms.has_epochs else Session
         self.totals: Totals | None = None
-        self.sums = 0
         self.grown = 0
         self.rehearsed: tuple[bytes, ...] = ()
         self._in_session: tuple[bytes, ...] = ()
@@ -221,7 +220,6 @@ class Host:
         correction[self._terms.statistics] = 0  # they are means, which have no drift
         end = session.model + session.expand(numbers) + session.common + correction
         replica.trained(session.model, end, step_size)
-        self.sums += 1
         self.grown = int(numbers[RENEWS])
         if self.grown == self._size or self.rehearsed != self._in_session:
             self._gather()

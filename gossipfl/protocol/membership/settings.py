@@ -36,7 +36,6 @@ class Settings:
     shuffle_interval_s: time between two shuffles, in which a node and one neighbour compare their
         known members.
     members_max: maximum number of other members in the table. view: number of links to keep.
-        view_max: maximum number of links.
     """
 
     probe_interval_s: float = attrs.field(default=5.0, validator=gt(0))
@@ -48,7 +47,6 @@ class Settings:
     shuffle_interval_s: float = attrs.field(default=60.0, validator=gt(0))
     members_max: int = attrs.field(default=1024, validator=ge(1))
     view: int = attrs.field(default=4, validator=ge(1))
-    view_max: int = attrs.field(default=8, validator=ge(1))
     # Seconds that this node wants between the requests of each neighbour. 0 without a limit.
     spacing_s: int = 0
 

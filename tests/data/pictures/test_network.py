@@ -44,7 +44,7 @@ def test_features_are_those_of_pytorch():
 @pytest.mark.parametrize(("height", "width"), [(32, 32), (96, 160), (128, 128)])
 def test_features_are_statistics_of_the_maps(height, width):
     network, picture = network_or_skip(), pattern(height, width)
-    maps = network.maps(picture)
+    maps = [each[0] for each in network.batch_maps(picture[None])]
     shapes = [(height // s, width // s, c) for s, c in zip(STRIDES, CHANNELS, strict=True)]
     assert [each.shape for each in maps] == shapes
     parts = [f(x, (0, 1)) for x in maps[:5] for f in (np.mean, np.std)] + [maps[5].mean((0, 1))]

@@ -50,7 +50,8 @@ def write(path, **columns):
     ],
 )
 def test_parquet_and_csv_files_give_the_same_examples(files, target, windowing):
-    csv, parquet = (infer_schema(path, target, windowing) for path in files)
+    targets = (target,) if isinstance(target, str) else target
+    csv, parquet = (propose_schema(path, targets, windowing).schema for path in files)
     assert csv == parquet
     one, other = (read(path, schema=csv) for path in files)
     np.testing.assert_array_equal(one.features, other.features)

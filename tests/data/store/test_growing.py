@@ -140,7 +140,7 @@ def test_windows_combine_old_and_new_rows_but_do_not_cross_pauses(tmp_path, wind
     lines = table(420) + table(400, start=1000)
     path = tmp_path / "log.csv"
     path.write_text(HEADER + "".join(lines))
-    schema = infer_schema(path, "door", windowing)
+    schema = propose_schema(path, ("door",), windowing).schema
     cuts = [0, *np.sort(rng.choice(np.arange(1, 820), 30, replace=False)).tolist(), 820]
     parts = ["".join(lines[a:b]) for a, b in itertools.pairwise(cuts)]
     first = next(i for i, cut in enumerate(cuts) if cut >= windowing.rows)

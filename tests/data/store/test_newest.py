@@ -36,7 +36,7 @@ def test_the_end_of_a_large_file_is_enough(tmp_path, monkeypatch, length, label)
     monkeypatch.setattr(ends, "HEAD_BYTES", 2000)
     path = tmp_path / "log.csv"
     write_log(path, 300, label)
-    schema = infer_schema(path, "heating", Windowing(length=length, stride=length))
+    schema = propose_schema(path, ("heating",), Windowing(length=length, stride=length)).schema
     everything = read_inputs(
         path, attrs.evolve(schema, windowing=Windowing(length=length)), PLAIN, None
     ).values
@@ -129,7 +129,7 @@ def test_a_line_that_is_being_written_is_left_out(tmp_path, monkeypatch):
 def test_a_file_without_a_whole_example_is_refused(tmp_path):
     path = tmp_path / "log.csv"
     write_log(path, 100)
-    schema = infer_schema(path, "heating", Windowing(length=10))
+    schema = propose_schema(path, ("heating",), Windowing(length=10)).schema
     write_log(path, 9)
     with pytest.raises(TooFewRows, match="fewer rows than the 10"):
         read_recent(path, task_of(schema).builder, PLAIN, None)

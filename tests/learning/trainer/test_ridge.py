@@ -10,7 +10,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential
 from gossipfl.learning.settings import TrainingSettings
-from gossipfl.learning.trainer.training import Trainer, TrainingDiverged
+from gossipfl.learning.trainer.training import Trainer, TrainingDiverged, predict
 from gossipfl.tasks.draft_options import read_specs
 from gossipfl.tasks.manifests import make_manifest
 
@@ -68,9 +68,9 @@ def test_the_penalty_follows_the_noise(count):
     features[:, :50], other[:, :50] = features[:, :1], other[:, :1]
     clean, noise = 3 + features[:, :1], rng.normal(size=(count, 1)).astype(np.float32)
     trainer = trainer_of(features, clean)
-    assert np.abs(trainer.predict(trainer.solved(), other) - 3 - other[:, :1]).mean() < 0.1
+    assert np.abs(predict(trainer.spec, trainer.solved(), other) - 3 - other[:, :1]).mean() < 0.1
     trainer = trainer_of(features, noise)
-    assert trainer.predict(trainer.solved(), other).std() < 0.3
+    assert predict(trainer.spec, trainer.solved(), other).std() < 0.3
 
 
 def test_few_rows_find_one_useful_feature_among_many():
@@ -78,7 +78,7 @@ def test_few_rows_find_one_useful_feature_among_many():
     features = rng.normal(size=(424, 200)).astype(np.float32)
     features[:, 0] = 2 * labels - 1 + 0.2 * features[:, 0]
     trainer = trainer_of(features[:24], labels[:24])
-    answers = trainer.predict(trainer.solved(), features[24:]).argmax(1)
+    answers = predict(trainer.spec, trainer.solved(), features[24:]).argmax(1)
     assert (answers == labels[24:]).mean() > 0.85
 
 
@@ -88,7 +88,9 @@ def test_class_weights_move_the_border():
         trainer = trainer_of(features, labels, attrs.evolve(RIDGE, class_weights=weights))
         zeros = np.zeros(trainer.size, np.float32)
         for parameters in (trainer.solved(), trainer.fit(zeros, zeros).parameters):
-            assert trainer.predict(parameters, np.zeros((1, 2), np.float32)).argmax() == answer
+            assert (
+                predict(trainer.spec, parameters, np.zeros((1, 2), np.float32)).argmax() == answer
+            )
 
 
 @pytest.mark.long

@@ -14,7 +14,7 @@ from gossipfl.learning.learner import Learner
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.learning.trainer.model_rows import ModelRows
-from gossipfl.learning.trainer.training import Trainer, TrainingSettings, warm
+from gossipfl.learning.trainer.training import Trainer, TrainingSettings, predict, warm
 from tests.learning.trainers import OPTIMIZERS, SPEC, blobs, plane, run, trainer
 
 VALUES = Sequential(Dense(2), shape=(4,), loss="squared-error")
@@ -38,7 +38,9 @@ def test_learns_values():
     assert after.error == pytest.approx(0, abs=0.05)
     assert after.accuracy is None
     assert after.loss == pytest.approx(after.error**2)
-    np.testing.assert_allclose(learner.predict(found, plane().features), plane().targets, atol=0.2)
+    np.testing.assert_allclose(
+        predict(learner.spec, found, plane().features), plane().targets, atol=0.2
+    )
 
 
 def test_learns_two_classes_with_one_logit():
@@ -74,7 +76,7 @@ def test_huber_is_not_drawn_away_by_outliers():
     for loss in ("huber", "squared-error"):
         spec = Sequential(Dense(2), shape=(4,), loss=loss)
         learner = trainer(TrainingSettings(learning_rate=0.05), spec=spec, data=data)
-        found = learner.predict(run(learner, spec.initial(0), 200), data.features)
+        found = predict(learner.spec, run(learner, spec.initial(0), 200), data.features)
         errors[loss] = np.abs(found - plane().targets).mean()
     assert errors["huber"] < errors["squared-error"] / 4
 
@@ -89,7 +91,7 @@ def test_class_weights_lift_a_rare_class():
     recall = {}
     for weights in ((), (1.0, 9.0)):
         learner = trainer(TrainingSettings(class_weights=weights), spec=spec, data=data)
-        found = learner.predict(run(learner, spec.initial(0), 100), features)
+        found = predict(learner.spec, run(learner, spec.initial(0), 100), features)
         recall[weights] = (found.argmax(1)[classes == 1] == 1).mean()
         assert learner.samples == (144 if weights else 400)  # 360 rows at 0.2, 40 at 1.8
     assert recall[1.0, 9.0] > recall[()] + 0.2
@@ -102,7 +104,7 @@ def test_newest_rows_overrule_older_ones_with_other_answers():
     found = {}
     for newest in (0, 60):
         learner = Trainer(SPEC, data, None, TrainingSettings(), seed=0, newest=newest)
-        outputs = learner.predict(run(learner, SPEC.initial(0), 100), data.features)
+        outputs = predict(learner.spec, run(learner, SPEC.initial(0), 100), data.features)
         found[newest] = float((outputs.argmax(1) == data.targets)[540:].mean())
     assert found[0] == 0
     assert found[60] > 0.8

@@ -10,7 +10,7 @@ from gossipfl.errors import ConfigError
 from gossipfl.learning.models.layers import Dense
 from gossipfl.learning.models.sequential import Sequential, perceptron
 from gossipfl.learning.settings import TrainingSettings
-from gossipfl.learning.trainer.training import Trainer
+from gossipfl.learning.trainer.training import Trainer, predict
 
 
 def rows(unit: float = 1.0, offset: float = 0.0, *, values: int = 1) -> Dataset:
@@ -54,8 +54,8 @@ def test_it_equals_training_on_values_that_were_scaled_by_hand(loss, values):
     means, deviations = np.array(spec.target_scale).T
     assert found.loss == learnt.loss
     np.testing.assert_allclose(found.errors, np.array(learnt.errors) * deviations, rtol=1e-6)
-    shown = trainer.predict(parameters, data.features)
-    scaled = plain.predict(expected, data.features)
+    shown = predict(trainer.spec, parameters, data.features)
+    scaled = predict(plain.spec, expected, data.features)
     np.testing.assert_allclose(shown, scaled * deviations + means, rtol=1e-6)
 
 
@@ -65,7 +65,7 @@ def test_the_unit_does_not_matter(unit, offset):
     trainer, parameters = trained(model(data), data)
     found = trainer.evaluate(parameters)
     assert found.error < 0.2 * data.targets.std()
-    errors = trainer.predict(parameters, data.features) - data.targets.astype(np.float64)
+    errors = predict(trainer.spec, parameters, data.features) - data.targets.astype(np.float64)
     assert found.error == pytest.approx(np.square(errors).mean() ** 0.5, rel=0.01)
 
 
@@ -74,7 +74,7 @@ def test_a_fault_among_the_values_costs_nothing():
     broken = attrs.evolve(data, targets=data.targets.copy())
     broken.targets[7] = 3e9
     trainer, parameters = trained(model(broken), broken)
-    errors = trainer.predict(parameters, data.features) - data.targets
+    errors = predict(trainer.spec, parameters, data.features) - data.targets
     assert np.delete(errors, 7).std() < 0.2 * data.targets.std()
 
 

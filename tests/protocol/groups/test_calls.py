@@ -110,7 +110,7 @@ def test_an_idle_group_goes_on_although_its_calls_repeat(monkeypatch):
             group.host.take(place, group.answer(place, calls[-1]))
         group.host.finish(group.replica, 0.0)
     assert any(isinstance(x, GroupSum) and x in calls[at - 2 : at] for at, x in enumerate(calls))
-    assert group.train(3).host.sums > 20
+    assert group.train(3).seats[0].sums > 20
 
 
 def reached(steps: int) -> Group:

@@ -388,7 +388,7 @@ def test_windows_and_forecasts_do_not_cross_a_pause(put):
     rows = [f"{time},{i}\n" for i, time in enumerate(times)]
     path = put("time,load\n" + "".join(reversed(rows)))
     windowing = Windowing(length=3, stride=3, horizon=1)
-    schema = infer_schema(path, "load", windowing)
+    schema = propose_schema(path, ("load",), windowing).schema
     found = read(path, schema=schema)
     assert found.features[:, 0].tolist() == [0, 3, 6, 10, 13, 16]
     assert found.targets[:, 0].tolist() == [3, 6, 9, 13, 16, 19]
