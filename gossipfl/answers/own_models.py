@@ -1,7 +1,7 @@
 """Sets up the own model of a device for its cluster, on a real node and in a simulation."""
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 import numpy as np
 
@@ -9,7 +9,7 @@ from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
 from gossipfl.data.transforms.pieces import Pieces
 from gossipfl.data.transforms.pipeline import transform
-from gossipfl.data.transforms.statistics import EXAMPLE, Moments
+from gossipfl.data.transforms.statistics import EXAMPLE, Moments, Scale
 from gossipfl.data.transforms.targets import from_scale
 from gossipfl.learning.learner import Learner
 from gossipfl.learning.own.recipe import Recipe
@@ -19,9 +19,6 @@ from gossipfl.learning.settings import TrainingSettings
 from gossipfl.learning.trainer.model_rows import ModelRows
 from gossipfl.learning.trainer.prior import prior_decay
 from gossipfl.learning.training_fields import TUNED_FOR_CLASSES, TUNED_FOR_VALUES
-
-if TYPE_CHECKING:
-    from gossipfl.answers.trained import UsableModel
 
 
 @runtime_checkable
@@ -110,10 +107,11 @@ def _has_prior(manifest: Manifest) -> bool:
     return is_table and is_plain and manifest.pools_statistics
 
 
-def twin_outputs(twin: Twin, shared: "UsableModel", readings: Float32Array) -> Float32Array:
-    """As `shared.outputs`, but by the twin of a device with that model's scale."""
-    manifest = shared.manifest
+def twin_outputs(
+    twin: Twin, manifest: Manifest, scale: Scale | None, readings: Float32Array
+) -> Float32Array:
+    """The logits, or values in their unit, of a device's twin.  scale: of the inputs at its fit."""
     spec = manifest.model()
-    features = transform(manifest.input_basis(), readings, shared.scale)
+    features = transform(manifest.input_basis(), readings, scale)
     no_targets = np.zeros((len(features), spec.target_columns), np.float32)
     return from_scale(spec.target_scale, twin.outputs(ModelRows(spec, features, no_targets)))

@@ -2,17 +2,14 @@
 
 from collections.abc import Sequence
 
-import numpy as np
 from attrs import frozen
 
 from gossipfl.answers.assessing.measuring import Met, within_limits
+from gossipfl.answers.own_models import twin_outputs
 from gossipfl.cluster.manifest import Manifest
 from gossipfl.common.arrays import Float32Array
-from gossipfl.data.transforms.pipeline import transform
 from gossipfl.data.transforms.statistics import Scale
-from gossipfl.data.transforms.targets import from_scale
 from gossipfl.learning.own.twin import Twin
-from gossipfl.learning.trainer.model_rows import ModelRows
 
 
 @frozen(eq=False)
@@ -29,8 +26,5 @@ class LoneModel:
 
     def outputs(self, readings: Float32Array) -> Float32Array:
         """f32[n, outputs] logits, or values in their unit, for raw readings f32[n, columns]."""
-        spec = self.manifest.model()
-        features = transform(self.manifest.input_basis(), readings, self.scale)
-        no_targets = np.zeros((len(readings), spec.target_columns), np.float32)
-        outputs = self.twin.outputs(ModelRows(spec, features, no_targets))
-        return within_limits(self.manifest, self.met, from_scale(spec.target_scale, outputs))
+        outputs = twin_outputs(self.twin, self.manifest, self.scale, readings)
+        return within_limits(self.manifest, self.met, outputs)

@@ -33,4 +33,4 @@ def answer_alone(
     train, _ = model_rows(spec, prepared, None, class_weights(spec, manifest.training))
     recipe = recipe_of(manifest)
     twin = fit_twin(History(train), recipe)
-    return twin_outputs(twin, shared, readings)
+    return twin_outputs(twin, manifest, shared.scale, readings)
