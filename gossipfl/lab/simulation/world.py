@@ -211,7 +211,9 @@ class Member:
         has_gaps = bool(manifest.protection.measures) or not manifest.can_rehearse
         now = Moment(rounds=rounds, has_company=self._has_company, has_gaps=has_gaps)
         fit_once(own, adapted, now, self._division)
-        twin = own.twin and partial(twin_outputs, own.twin, shared.manifest, shared.scale)
+        twin = None
+        if own.twin is not None:
+            twin = partial(twin_outputs, own.twin, shared.manifest, shared.scale)
         if own.model is None:
             return Answering(without_own, twin=twin)
         return Answering(shared.with_own(own.model.parameters()), own.model.uses_shared, twin)
