@@ -226,7 +226,7 @@ async def test_a_protection_ends_only_with_consent_and_its_ledger_stays(cluster,
             assert "no differential privacy" in a.device.definitions.obstacle
             assert "--allow-downgrade" in a.device.definitions.obstacle
             assert a.agent.context.protection.privacy
-            assert decode_offer(await a.agent.context.offer(())).is_bare
+            assert decode_offer(await a.agent.context.offer((), b"")).is_bare
             await cluster.stop(a)
             cluster.start(a)
         for consents in (True, False):

@@ -171,7 +171,7 @@ async def test_no_definition_adds_a_task_without_noise_to_a_private_cluster(
         await until(lambda: bool(a.found("task.unusable")), within_s=60)
         assert "privacy" in a.found("task.unusable")[0]["reason"]
         assert [job.context.agreement for job in a.agent.jobs] == [private]
-        assert decode_offer(await a.agent.context.offer(())).is_bare
+        assert decode_offer(await a.agent.context.offer((), b"")).is_bare
 
 
 async def test_all_tasks_share_the_byte_limits(fixed, autojump_clock):

@@ -128,11 +128,11 @@ async def test_a_rare_key_is_neither_defined_nor_offered(cluster, autojump_clock
     first = found(cluster, **only_calls(cluster, "first"))
     async with cluster.open():
         await teach(first, rooms(rng, 1, fall=1))
-        offer = await first.agent.context.offer(())
+        offer = await first.agent.context.offer((), b"")
         await teach(first, rooms(rng, 100))
         await until(lambda: schema_of(first), within_s=30)
         assert schema_of(first).row_columns == ("outdoor", "pressure")
-        assert b"fall" not in offer + await first.agent.context.offer(())
+        assert b"fall" not in offer + await first.agent.context.offer((), b"")
     stated = {"target": ("state",), "privacy": ROWS, "range": ("fall=0:1", "state=15:25")}
     proposal = propose("home", {"first": decode_offer(offer)}, stated)
     assert proposal.manifest.schema.row_columns == ("fall",)
@@ -172,7 +172,7 @@ async def test_a_class_needs_many_ended_days(cluster, autojump_clock):
     assert not manifest.layers
     assert all(entry.span[1] < NOW_S for entry in read_account(first.home).entries)
     async with cluster.open():
-        assert decode_offer(await first.agent.context.offer(())).step_s == 0
+        assert decode_offer(await first.agent.context.offer((), b"")).step_s == 0
 
 
 async def test_a_new_home_says_how_many_days_it_waits(cluster, autojump_clock, monkeypatch):

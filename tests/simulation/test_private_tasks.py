@@ -47,7 +47,7 @@ def private(tmp_path, monkeypatch, terms: str) -> Drafted:
 
 async def define(cluster: Drafted, machine, *tasks) -> bytes:
     """The definition of these tasks, from what this device offers."""
-    offers = by_machine({machine.name: decode_offer(await machine.agent.context.offer(()))})
+    offers = by_machine({machine.name: decode_offer(await machine.agent.context.offer((), b""))})
     given = cluster.operator.draft.options | STATED
     found = [propose(MANIFEST.cluster, offers, given | each) for each in tasks]
     assert [each.problem for each in found] == [""] * len(tasks)
@@ -160,7 +160,7 @@ async def test_live_sensors_disclose_only_their_names_and_train_after_a_day(
     async with cluster.open():
         await trio.sleep(1)
         await record(30)
-        assert await a.agent.context.offer(()) == await b.agent.context.offer(())
+        assert await a.agent.context.offer((), b"") == await b.agent.context.offer((), b"")
         await cluster.stop(b)
         await a.device.take_definition(await define(cluster, a, TASKS[1]))
         await record(105)
