@@ -4,6 +4,8 @@ Clusters are steady where tests run many nodes or restarts, for which 400 quick 
 take too long.
 """
 
+import sqlite3
+from contextlib import closing
 from typing import Final
 
 import attrs
@@ -14,11 +16,13 @@ from numpy.typing import NDArray
 
 from gossipfl.cluster.releases.envelope import decode_file
 from gossipfl.cluster.releases.publishing import Plan
+from gossipfl.common.arrays import pack_floats
 from gossipfl.errors import Untrusted
 from gossipfl.learning.learner import Evaluation, Fit
 from gossipfl.protocol.coordinator.settings import CoordinatorSettings
 from gossipfl.protocol.wire.messages import encode
 from gossipfl.protocol.wire.releases import ReleaseUpdate
+from gossipfl.runtime.state.saved import Kept
 from tests.simulation.cluster import Cluster, SteadyCluster, until
 from tests.simulation.device import Device
 from tests.simulation.insider import Insider, read_to_end
@@ -265,6 +269,51 @@ async def test_each_take_back_returns_to_the_release_before_it(autojump_clock, t
         await until(lambda: in_use(cluster) == {1} and has_mean(cluster, GOOD), within_s=60)
         await first.running.take_release(cluster.withdrawal(4, 1))
         initial = cluster.manifest.initial()
+        await until(lambda: in_use(cluster) == {None} and has_mean(cluster, initial), within_s=60)
+
+
+@attrs.define
+class DriftingLearner(IdleLearner):
+    def fit(self, parameters, correction) -> Fit:
+        return Fit(parameters=parameters + np.float32(self.step_size), loss=0.0, steps=1)
+
+
+async def test_a_take_back_also_removes_what_was_learnt_on_the_release(autojump_clock, tmp_path):
+    learner = DriftingLearner(10)
+    cluster = SteadyCluster(tmp_path, [learner])
+    (device,) = cluster.devices
+    async with cluster.open():
+        await cluster.start()
+        await device.running.take_release(cluster.release(1, GOOD, QUICK))
+        await until(lambda: in_use(cluster) == {1}, within_s=60)
+        learner.step_size = 0.1
+        await until(lambda: (device.parameters() > GOOD + 1).all(), within_s=60)
+        learner.step_size = 0.0
+        await device.running.take_release(cluster.withdrawal(2, 1))
+        await until(lambda: in_use(cluster) == {None}, within_s=60)
+        assert has_mean(cluster, cluster.manifest.initial())
+
+
+async def test_the_jumps_that_release_0_13_has_stored_can_be_taken_back(autojump_clock, tmp_path):
+    cluster = SteadyCluster(tmp_path, [IdleLearner(10)])
+    (device,) = cluster.devices
+    initial = cluster.manifest.initial()
+    async with cluster.open():
+        await cluster.start()
+        for number in (1, 2):
+            await device.running.take_release(cluster.release(number, number * GOOD, QUICK))
+            await until(lambda number=number: in_use(cluster) == {number}, within_s=60)
+        journal = device.agent.context.journal
+        journal.put(Kept("release-leap", pack_floats(GOOD)))
+        journal.put(Kept("release-earlier", ((1, pack_floats(GOOD - initial)),)))
+        await cluster.stop(device)
+        (path,) = tmp_path.rglob("state.db")
+        with closing(sqlite3.connect(path)) as db, db:
+            assert db.execute("DELETE FROM meta WHERE key = 'kept-release-before'").rowcount
+        await cluster.start(device)
+        await device.running.take_release(cluster.withdrawal(3, 2))
+        await until(lambda: in_use(cluster) == {1} and has_mean(cluster, GOOD), within_s=60)
+        await device.running.take_release(cluster.withdrawal(4, 1))
         await until(lambda: in_use(cluster) == {None} and has_mean(cluster, initial), within_s=60)
 
 

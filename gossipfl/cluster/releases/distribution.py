@@ -179,7 +179,8 @@ class Distribution:
         state = self._peers.get(peer)
         if state is None or state.adopted == self._rollout.adopted:
             return False
-        if max(state.adopted, self._rollout.adopted) < self._rollout.number - 1:
+        newer = max(state.adopted, self._rollout.adopted)
+        if newer < self._rollout.number - 1 and not self._rollout.is_withdrawn(newer):
             return False  # no node gets such an old release any more, so a pause would not help
         if state.apart_s is None:
             state.apart_s = now_s

@@ -270,6 +270,11 @@ class Rollout[T]:
         is_due = self._former_content is not None and self.former.verdict == "passed"
         return "adopt" if is_due else None
 
+    def is_withdrawn(self, number: int) -> bool:
+        """Whether the newest release, or the one before it, takes this one back."""
+        releases = self.release, self.former and self.former.release
+        return any(0 < each.withdraws <= number < each.number for each in releases if each)
+
     def _is_ended_by(self, reports: ReportTable) -> bool:
         """Whether the adopted release has to be undone because of these reports or their release.
 

@@ -1,9 +1,11 @@
 """Releases of models: first used for predictions only, then merged into the trained model."""
 
 from collections import deque
+from collections.abc import Mapping
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
+import numpy as np
 import trio
 
 from gossipfl.cluster.privacy.ledger import Budget
@@ -26,11 +28,9 @@ from gossipfl.runtime.state.saved import Kept
 
 # Maximum time to wait for open exchanges before the model jumps.
 LEAVING_MAX_S: Final = 15.0
-# Name in the store: the difference that undoes a release.
-LEAP: Final = "release-leap"
-# The same with the number of each release below it. Each takes as much memory as the model.
-EARLIER: Final = "release-earlier"
-EARLIER_MAX: Final = 3
+# Name in the store: for the last adoptions, the number of the release and the model before each.
+BEFORE: Final = "release-before"
+BEFORE_MAX: Final = 4  # each takes as much memory as the model
 # Likewise the number of reports, if the cluster hides rows but has no ledger.
 REPORTED: Final = "release-reports"
 
@@ -51,10 +51,8 @@ class ModelTrack(Track[Vector]):
         self._checkpoints = model.checkpoints
         self._evaluate = partial(context.job.task.judge_release, model.training.learner)
         self._run_blocking = context.run_blocking
-        self._leap: bytes = context.saved.kept.get(LEAP, b"")
-        self._earlier: deque[tuple[int, bytes]] = deque(
-            context.saved.kept.get(EARLIER, ()), EARLIER_MAX
-        )
+        before = _stored_models(context.saved.kept, model.mixer.replica.parameters)
+        self._before = deque(before, BEFORE_MAX)
         self._leaving_s: float | None = None
         self._progress.release = self._rollout.adopted
 
@@ -143,20 +141,29 @@ class ModelTrack(Track[Vector]):
         if step == "adopt":
             _, model = self._rollout.to_adopt()
             assert model is not None
-            if self._rollout.adopted:
-                self._earlier.append((self._rollout.adopted, self._leap))
-            leap = model - replica.parameters
-            replica.shift(leap)
-            self._leap = pack_floats(leap)
+            self._before.append((self._rollout.adopted, pack_floats(replica.parameters)))
         else:
-            replica.shift(-unpack_floats(self._leap))
-            resumed, self._leap = self._earlier.pop() if self._earlier else (0, b"")
+            # What was learnt since then fits only the units of the released network, so it goes.
+            number, packed = self._before.pop()
+            model = unpack_floats(packed)
+            resumed = number if self._before else 0
+        replica.shift(model - replica.parameters)
         self._rollout.note_done(step, resumed)
         self._progress.release = self._rollout.adopted
         # In one transaction with the rollout's state, so that a restart cannot repeat the jump.
         self._checkpoints.write_model()
-        self._journal.put(Kept(LEAP, self._leap))
-        self._journal.put(Kept(EARLIER, tuple(self._earlier)))
+        self._journal.put(Kept(BEFORE, tuple(self._before)))
+
+
+def _stored_models(kept: Mapping[str, Any], model: Vector) -> list[tuple[int, bytes]]:
+    """The entries of BEFORE. Releases up to 0.13 have stored the jump of each adoption instead."""
+    if BEFORE in kept or not kept.get("release-leap"):
+        return [*kept.get(BEFORE, ())]
+    earlier = kept.get("release-earlier", ())
+    numbers = [0, *(number for number, _ in earlier)]
+    jumps = [*(jump for _, jump in earlier), kept["release-leap"]]
+    models = model - np.cumsum([unpack_floats(jump) for jump in reversed(jumps)], axis=0)
+    return [*zip(numbers, map(pack_floats, models[::-1]), strict=True)]
 
 
 def _report_budget(context: JobContext) -> Budget | None:
