@@ -159,3 +159,12 @@ def test_a_past_standby_is_no_unit():
     rows = joined_rows(log(0.001, 1, 0.001), log(1, 1, 1))
     rows.targets[100:200] = rows.targets[100:200][::-1]
     assert jumps(rows) == {}
+
+
+@pytest.mark.parametrize("factor", [0.8, 0.9])
+def test_a_reading_that_decays_after_a_switch_off_is_no_jump(factor):
+    rng = np.random.default_rng(0)
+    heat = np.r_[rng.uniform(0, 100, 100), 80 * factor ** np.arange(300)]
+    features = np.c_[heat, rng.uniform(8, 12, 400)].astype("f4")
+    targets = features @ np.float32([[0.05], [1]])
+    assert jumps(Dataset(features=features, targets=targets, columns=("a", "b"), source="")) == {}

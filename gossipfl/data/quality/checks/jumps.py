@@ -183,6 +183,8 @@ def _jump_in(readings: NDArray[Any]) -> _Sizes | None:
     if min(1 - is_new[is_old].mean(), is_new[~is_old].mean()) < PURE:
         return None
     before, after = sizes[is_old], sizes[~is_old]
+    if (np.diff(after) < 0).mean() > PURE:  # a smoothed reading decays after a switch-off
+        return None
     apart = _log_size(after) - _log_size(before)
     shapes = [each.std() / each.mean() for each in (before, after)]
     if abs(apart) < math.log(THOUSANDFOLD) or max(shapes) > SHAPE * min(shapes):
