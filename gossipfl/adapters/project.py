@@ -164,7 +164,10 @@ class Server:
             for call in ast.walk(self._tree)
             if (node := _num_rounds(call)) and (runs := values.runs(call)) is not False
         ]
-        number = self._given.get("num_rounds", numbers[0] if len(numbers) == 1 else None)
+        stores = (x for x in ast.walk(self._tree) if isinstance(getattr(x, "ctx", 0), ast.Store))
+        is_changed = any(isinstance(x, ast.Attribute) and x.attr == "num_rounds" for x in stores)
+        is_known = len(numbers) == 1 and not is_changed
+        number = self._given.get("num_rounds", numbers[0] if is_known else None)
         return number if isinstance(number, int) and number > 0 else None
 
     def differences(self) -> Iterator[str]:

@@ -80,6 +80,7 @@ def project(tmp_path, monkeypatch):
         ("s.start(*arguments)", None),
         ("for _ in range(5):\n s.start(grid, a, num_rounds=1)", None),
         ("s.start(g, a, 5)\nt.start(g, a, 6)", None),
+        ("config = ServerConfig(num_rounds=10)\nconfig.num_rounds = 2", None),
         ("", None),
     ],
 )
