@@ -24,8 +24,13 @@ def write_days(days: int, header: str = "time,a,y") -> Path:
 @pytest.mark.parametrize("days", [3, 12])
 @pytest.mark.parametrize(
     ("name", "content"),
-    [("00.csv", NOISE), ("02a.csv", b"\x89PNG\r\n"), ("99.parquet", b"PAR1" + NOISE)],
-    ids=["first", "picture", "last"],
+    [
+        ("00.csv", NOISE),
+        ("02a.csv", b"\x89PNG\r\n"),
+        ("99.parquet", b"PAR1" + NOISE),
+        ("01.npz", NOISE),
+    ],
+    ids=["first", "picture", "last", "arrays"],
 )
 def test_the_other_days_are_read(ok, days, name, content):
     (write_days(days) / name).write_bytes(content)

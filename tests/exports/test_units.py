@@ -102,7 +102,7 @@ def test_an_npz_file_is_refused_if_the_device_writes_another_unit(tmp_path, run,
     gossipfl.train(log, target="panel", linear=True).save(tmp_path / "roof.model")
     np.savez(tmp_path / "day.npz", X=[[50.0], [59.0]], y=[86.0, 95.0])
     arguments = str(tmp_path / "day.npz"), "--model", str(tmp_path / "roof.model")
-    refusal = f"writes {unit.partition('=')[0]}"
+    refusal = f"gives {unit.partition('=')[0]}"
     assert refusal in run("evaluate", *arguments, "--unit", unit)[2]
     assert (refusal in run("predict", *arguments, "--unit", unit)[2]) == (unit == "air=°F")
     assert run("predict", *arguments, "--unit", "air=°C")[0] == 0

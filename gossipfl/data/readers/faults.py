@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from gossipfl.common.files import read_start
-from gossipfl.data.readers.endings import is_text
+from gossipfl.data.readers.endings import is_npz, is_text
 from gossipfl.errors import DataError
 
 # First bytes of other file types that users often pass.
@@ -63,6 +63,8 @@ def find_fault(path: Path) -> str:
             with path.open("rb") as file:
                 file.seek(max(0, path.stat().st_size - 4))
                 return "" if file.read() == b"PAR1" else f"{path}: damaged or not a Parquet file"
+        elif is_npz(path) and not read_start(path, 2, DataError).startswith(b"PK"):
+            return f"{path}: not an NPZ file"
     except DataError as error:
         return str(error)
     except OSError:

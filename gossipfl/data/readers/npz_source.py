@@ -87,8 +87,8 @@ def _check_units(arrays: Arrays, schema: Schema, given: FileFormat) -> None:
             names.append(name)
     if names:
         raise DataError(
-            f"{arrays.source}: this device writes {names[0]} in another unit than the model has, "
-            "and an NPZ file can be in either; give a CSV file, whose columns are converted"
+            f"{arrays.source}: this device, or --unit, gives {names[0]} another unit than the "
+            "model has, and an NPZ file can be in either; give a CSV file, which is converted"
         )
 
 
