@@ -103,10 +103,11 @@ def _measure(value: Any) -> int:
 
 def _split(requests: list[Any], sizes: Sequence[int]) -> Iterator[slice]:
     """The batches, at least one.  sizes: the bytes of each request."""
+    ids = [each.get("id") if isinstance(each, dict) else None for each in requests]
     first = 0
     while (end := _find_limit(requests, sizes, first)) < len(requests):
-        # A batch ends between two lots if it can: only within a call may their results differ.
-        ends = (place for place in range(end, first, -1) if not _continues_lot(requests, place))
+        # A node of release 0.13 ends a lot at each cut, so a cut is between two ids if it can be.
+        ends = (at for at in range(end, first, -1) if ids[at] is None or ids[at] != ids[at - 1])
         end = next(ends, end)
         yield slice(first, end)
         first = end
@@ -124,12 +125,6 @@ def _find_limit(requests: list[Any], sizes: Sequence[int], first: int) -> int:
         if place > first and (is_full or total > CALL_BYTES_MAX):
             return place
     return len(requests)
-
-
-def _continues_lot(requests: list[Any], place: int) -> bool:
-    pair = requests[place - 1 : place + 1]
-    former, name = (each.get("id") if isinstance(each, dict) else None for each in pair)
-    return name is not None and bool(name == former)
 
 
 def describe_refusals(lessons: list[Any], replies: list[Any]) -> list[str]:

@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any, Final
+from uuid import uuid4
 
 import trio
 
@@ -75,16 +76,17 @@ def find_published(own: OwnNode, task: Any, machine: Any) -> "Published | None":
     return find()
 
 
-def _join_replies(send: Callable[[Any], Any], batches: list[Any]) -> list[Any]:
-    return [reply for batch in batches for reply in send(batch)]
+def _join_replies(send: Callable[[Any, str], Any], batches: list[Any]) -> list[Any]:
+    origin = uuid4().hex if len(batches) > 1 else ""
+    return [reply for batch in batches for reply in send(batch, origin)]
 
 
-def _ask_own(own: OwnNode, document: Any) -> Any:
+def _ask_own(own: OwnNode, document: Any, origin: str = "") -> Any:
     calls = own[0].present_calls()
     reply = None if calls is None else calls.answer_requests(document, THREADS_BURST_S)
     if calls is not None and is_busy(reply):
         reply = _after_pause(partial(calls.answer_requests, document))
-    return unless_refused(reply) if reply else _call_own(own, "predict", document)
+    return unless_refused(reply) if reply else _call_own(own, "predict", document, origin)
 
 
 def _after_pause(answer: Callable[[float], Any]) -> Any:
@@ -93,23 +95,23 @@ def _after_pause(answer: Callable[[float], Any]) -> Any:
     return unless_refused(in_turn(partial(answer, BURST_S)))
 
 
-def _call_own(own: OwnNode, name: str, document: object) -> Any:
-    return unless_refused(in_turn(partial(_send_own, own, name, document)))
+def _call_own(own: OwnNode, name: str, document: object, origin: str = "") -> Any:
+    return unless_refused(in_turn(partial(_send_own, own, name, document, origin)))
 
 
-def _send_own(own: OwnNode, name: str, document: object) -> Any:
+def _send_own(own: OwnNode, name: str, document: object, origin: str = "") -> Any:
     listeners, token = own
     replies = SimpleQueue[object]()
     try:
-        token.run_sync_soon(listeners.start_call, name, document, replies.put)
+        token.run_sync_soon(listeners.start_call, name, document, replies.put, origin)
     except trio.RunFinishedError:
         raise StateError("this node has just stopped: start it again") from None
     return replies.get()
 
 
-def _call_other(state: Path, name: str, body: str) -> Any:
+def _call_other(state: Path, name: str, body: str, origin: str = "") -> Any:
     try:
-        reply = in_turn(partial(call_by_socket, state, name, body))
+        reply = in_turn(partial(call_by_socket, state, name, body, origin))
     except StateError:
         if is_locked(state):
             raise

@@ -180,9 +180,9 @@ class Agent:
             "finish": self._finish,
         }
 
-    async def call(self, name: str, body: object) -> object:
+    async def call(self, name: str, body: object, origin: str = "") -> object:
         """See `Calls.call`."""
-        return await self.parts.call(name, body)
+        return await self.parts.call(name, body, origin)
 
     def records(self) -> list[Record]:
         """Those of all known members."""

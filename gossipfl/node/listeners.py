@@ -39,6 +39,7 @@ UNAVAILABLE: Final[object] = {
     "field": None,
     "status": 503,
 }
+_Deliver = Callable[[object], None]
 
 
 class Listeners:
@@ -145,11 +146,11 @@ class Listeners:
         agent = self._agent if self._call_gate.is_open else None
         return None if agent is None else agent.parts.calls.built
 
-    def start_call(self, name: str, body: object, deliver: Callable[[object], None]) -> None:
+    def start_call(self, name: str, body: object, deliver: _Deliver, origin: str = "") -> None:
         """Serve a call of this process. `deliver` gets its reply, also if the node stops."""
 
         async def call() -> object:
-            return await self._agent.call(name, body) if self._agent else UNAVAILABLE
+            return await self._agent.call(name, body, origin) if self._agent else UNAVAILABLE
 
         async def serve() -> None:
             reply = UNAVAILABLE

@@ -74,13 +74,13 @@ class Parts:
             **self.calls.queries(["call"], lambda calls: calls.queries()),
         }
 
-    async def call(self, name: str, body: object) -> object:
+    async def call(self, name: str, body: object, origin: str = "") -> object:
         """See `Calls.call`."""
         try:
             calls = await self.calls.need()
         except PartUnavailable as error:
             return {"error": str(error), "field": None, "status": 503}
-        return await calls.call(name, body)
+        return await calls.call(name, body, origin)
 
     async def serve_viewer(self, viewer: Neighbour, handle: Handle) -> None:
         """See `Viewing.serve`."""

@@ -133,3 +133,15 @@ def test_a_call_names_the_error_of_on_event_that_has_stopped_the_node(tmp_path):
         node.ask(room(0))
     with pytest.raises(KeyError):
         node.stop()
+
+
+@pytest.mark.parametrize("is_own", [True, False])
+def test_the_lots_of_a_long_list_outlast_its_batches(tmp_path, monkeypatch, is_own):
+    monkeypatch.setattr("gossipfl.api.batches.BATCH_MAX", 70)  # the first one defines the model
+    rows = [{"outdoor": x / 10, "setpoint": 22 - x / 40} for x in range(220)]
+    with gossipfl.Node(tmp_path / "node", target="setpoint", **OFFLINE) as own:
+        node = own if is_own else gossipfl.Node(tmp_path / "node")
+        for _ in range(2):
+            node.learn(rows, id=["even", "odd"] * 110)
+        assert node.withdraw(id="even").endswith(" 110")
+        assert node.learn(20, id="odd")["rows"] == 110

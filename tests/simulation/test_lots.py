@@ -28,11 +28,11 @@ def row(outdoor, name="lot", **more):
     return {"id": name, "readings": {"outdoor": outdoor, "pressure": 1000}, **more}
 
 
-async def call(hall, name, document):
+async def call(hall, name, document, origin=""):
     """As a program does it, so that a call outlasts the switch to another definition."""
     sender, replies = trio.open_memory_channel(1)
     await trio.sleep(0.1)  # for a node that starts, and for the limit of requests
-    hall.device.listeners.start_call(name, document, sender.send_nowait)
+    hall.device.listeners.start_call(name, document, sender.send_nowait, origin)
     return await replies.receive()
 
 
@@ -332,3 +332,34 @@ async def test_a_refused_request_replaces_no_result_of_its_call(
         replies = await call(hall, "learn", [wrong, {"id": "lot", "value": 19}, wrong])
         assert [reply.get("rows") for reply in replies] == [None, 2, None]
         assert [value for *_, value in stored(hall)] == [19, 19]
+
+
+@pytest.mark.parametrize("size", [1, 7, 1000])
+async def test_the_size_of_its_batches_does_not_change_the_lots_of_a_call(
+    autojump_clock, cluster, hall, size
+):
+    async def teach_frame(origin, numbers, offset):
+        frame = [row(number, str(number % 2), value=number + offset) for number in numbers]
+        for first in range(0, len(frame), size):
+            await call(hall, "learn", frame[first : first + size], origin)
+            await call(hall, "learn", row(first, "other", value=19))
+
+    async with cluster.open():
+        for origin in "first", "again":
+            await teach_frame(origin, range(10, 30), 0)
+        assert [await give(hall, 19, name) for name in "01"] == [10, 10]
+        # Four new rows begin a lot, and the others correct the lot before it.
+        await teach_frame("longer", range(6, 30), 100)
+        assert sum(name != "other" for name, *_ in stored(hall)) == 24
+        assert [await withdraw(hall, id=name) for name in "01"] == [2, 2]
+
+
+async def test_a_withdrawal_says_that_the_last_lot_has_no_result(autojump_clock, cluster, hall):
+    async with cluster.open():
+        await send(hall, "predict", [row(1), row(2), row(3)])
+        await give(hall, 19)
+        await send(hall, "predict", [row(4)])
+        reply = await call(hall, "learn", {"id": "lot", "withdraw": True})
+        assert reply["status"] == 404
+        assert "has none yet. Withdraw an earlier lot by its time" in reply["error"]
+        assert await withdraw(hall, since=now_of(hall) - 600, until=now_of(hall) + 1) == 3

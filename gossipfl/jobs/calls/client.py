@@ -39,9 +39,9 @@ def call_node(state: Path, name: str, document: object) -> Any:
     return in_turn(lambda: call_by_socket(state, name, body))
 
 
-def call_by_socket(state: Path, name: str, body: str) -> Any:
+def call_by_socket(state: Path, name: str, body: str, origin: str = "") -> Any:
     """One attempt of `call_node`.  body: from `encode`."""
-    answer = ask_blocking(state / "status.sock", "call", True, name=name, body=body)
+    answer = ask_blocking(state / "status.sock", "call", True, name=name, body=body, origin=origin)
     if "reply" in answer:
         return answer["reply"]
     if str(answer.get("error")).startswith("ask one of"):

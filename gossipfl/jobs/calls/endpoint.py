@@ -51,6 +51,7 @@ from gossipfl.sources.taught import OF_PAGE
 
 LEFT_OUT: Final = "See `gossipfl status`, and withdraw the lessons that are wrong"
 PREPARING: Final = "the model is being made. This can take a minute"
+LOT_WAITS: Final = "no such result: its last lot has none yet. Withdraw an earlier lot by its time"
 NO_TARGET: Final = (
     "this device does not know its target until it is admitted: give the value apart from the "
     "readings, or start the node with the target's name"
@@ -231,14 +232,14 @@ class Endpoint:
         as_given = mark_question(question, rows[-1], stage.targets, stage.given.zone, jump)
         return _make_request(question, found, rows, spelling, now_s)._replace(as_given=as_given)
 
-    async def learn(self, requests: Sequence[Any]) -> list[Document]:
-        """Returns when the results are on the disk."""
+    async def learn(self, requests: Sequence[Any], origin: str = "") -> list[Document]:
+        """Returns when the results are on the disk.  origin: see `Calls.call`."""
         if self._ids is None:
             reason = "this model takes its targets only from its data, and not from later results"
             raise Refusal("task", reason, HTTPStatus.CONFLICT)
         replies = []
         for withdraws, group in groupby(requests, is_withdrawal):
-            serve = self._withdraw if withdraws else self._learn
+            serve = self._withdraw if withdraws else partial(self._learn, origin=origin)
             try:
                 replies += await serve([*group], self._ids)
             except StateError as error:
@@ -283,7 +284,7 @@ class Endpoint:
             await self._job.forget(gone)
         return len(gone)
 
-    async def _learn(self, requests: Sequence[Any], ids: StoredIds) -> list[Document]:
+    async def _learn(self, requests: Sequence[Any], ids: StoredIds, origin: str) -> list[Document]:
         stage = self._stage
         waiting = await ids.open()
         asked = await ids.recall_waiting(requests)
@@ -305,7 +306,8 @@ class Endpoint:
             except Refusal as refusal:
                 replies[place] = refusal.reply(request)
         named = [lots[at] for at in lots if at not in results and "id" in requests[at]]
-        for lot, lesson in zip(named, await ids.place([x[0] for x in named], asked), strict=True):
+        placed = await ids.place([lot[0] for lot in named], asked, origin)
+        for lot, lesson in zip(named, placed, strict=True):
             lot[0] = lesson
         joined = await stage.learn([result for lot in lots.values() for result in lot])
         for place, lot in lots.items():
@@ -390,6 +392,8 @@ class Endpoint:
                 truth = read_truth(request, stage.zone)
                 if truth.id is not None:
                     stored = learnt.get(str(truth.id), [])
+                    if not stored and waiting.find_waiting([str(truth.id)]):
+                        raise Refusal("id", LOT_WAITS, HTTPStatus.NOT_FOUND)
                 else:
                     find = stage.stores[-1].find_within
                     stored = await self._context.run_blocking(find, truth.since_s, truth.until_s)

@@ -190,12 +190,13 @@ class Calls:
         replies = published.complete([reply for reply, _ in answers], now_s)
         return replies if isinstance(document, list) else replies[0]
 
-    async def call(self, name: str, body: object) -> Reply:
+    async def call(self, name: str, body: object, origin: str = "") -> Reply:
         """The reply to "predict", "learn" or "describe". A refusal is a reply too.
 
         The page also calls "teaching" and "undo": see `Endpoint.describe_teaching`.
         body: bytes of JSON. The node's own process passes what they would give, and its list counts
             as one request for the load. The call PUBLISH takes a task and a machine.
+        origin: a name that the batches of one long list share, so that they count as one call.
         """
         document = None
         try:
@@ -209,7 +210,8 @@ class Calls:
                 return reply
             requests = split_batch(document)
             self._load.admit(len(requests) if isinstance(body, bytes) else 1)
-            replies = await self._calls[name](requests)
+            serve = partial(self._learn, origin=origin) if name == "learn" else self._calls[name]
+            replies = await serve(requests)
         except Refusal as refusal:
             return refusal.reply(document)
         self._note_call()
@@ -246,10 +248,10 @@ class Calls:
     def queries(self) -> dict[str, Query]:
         """That of the status socket. Its answer has "reply"."""
 
-        async def call(name: str = "", body: str = "", **_: object) -> Answer:
+        async def call(name: str = "", body: str = "", origin: str = "", **_: object) -> Answer:
             if str(name) not in self._calls:
                 return {"error": f"call one of: {', '.join(self._calls)}"}
-            return {"reply": await self.call(name, str(body).encode(errors="replace"))}
+            return {"reply": await self.call(name, str(body).encode(errors="replace"), str(origin))}
 
         return {"call": call}
 
@@ -289,8 +291,8 @@ class Calls:
                 self._publish_asked(request)
         return replies
 
-    async def _learn(self, requests: list[Any]) -> list[Document]:
-        replies = await self._in_turn(Endpoint.learn, requests)
+    async def _learn(self, requests: list[Any], origin: str = "") -> list[Document]:
+        replies = await self._in_turn(partial(Endpoint.learn, origin=origin), requests)
         self._publish_lessons()
         return replies
 

@@ -4,6 +4,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from http import HTTPStatus
 from typing import Any, Final
 from zoneinfo import ZoneInfo
@@ -15,9 +16,10 @@ from gossipfl.errors import StateError
 from gossipfl.jobs.calls.by_time import TimedLessons, read_stretches
 from gossipfl.jobs.calls.limits import WAITING_READINGS_MAX, Document, Refusal, is_id
 from gossipfl.jobs.calls.repeats import Known, Repeats, by_keys, row_keys
-from gossipfl.jobs.calls.waiting import Lots, WaitingIds
+from gossipfl.jobs.calls.waiting import BEFORE, Lots, WaitingIds
 from gossipfl.jobs.context import JobContext
 from gossipfl.runtime.locks import QuickLock
+from gossipfl.sources.lessons.results.lot_index import LotIndex
 from gossipfl.sources.lessons.results.store import ResultStore
 
 # Requests that other threads can queue. The node's thread then reads them all without a pause.
@@ -28,6 +30,8 @@ NEW_LOT: Final = (
     "this id was used before the node's restart. It begins a new lot, so its result goes only to "
     "the readings that are asked with it from now on"
 )
+# The lots of the newest long calls. They outlast a new definition, which a first batch can cause.
+_lots_of_call: Final = lru_cache(maxsize=16)(lambda _path, _origin: LotIndex())
 
 
 class StoredIds:
@@ -109,21 +113,23 @@ class StoredIds:
             distinct.setdefault(row_keys(row)[-1], row)
         return _by_id(distinct.values())
 
-    async def _recall_repeated(self, requests: Sequence[Result], waiting: WaitingIds) -> Known:
+    async def _recall_repeated(self, requests: Sequence[Result], lots: dict[str, float]) -> Known:
         if not requests:
             return {}
         async with self._turn:
-            lots = waiting.find_stored({request.id for request in requests})
             known: Known = await self._run_blocking(self._repeats.find, requests, lots)
         return known
 
-    async def place(self, lessons: Sequence[Result], asked: Lots) -> list[Result]:
+    async def place(self, lessons: Sequence[Result], asked: Lots, origin: str) -> list[Result]:
         """See `WaitingIds.place`.  asked: a lesson can complete one that is from this run."""
         waiting = await self.open()
         rows = (row for name in {x.id for x in lessons} for row in asked.get(name, ()))
         known = by_keys(row for row in rows if row.since_s > waiting.earlier_s)
-        known |= await self._recall_repeated(lessons, waiting)
-        return [waiting.place(lesson, known) for lesson in lessons]
+        taken = _lots_of_call(self._store.path, origin) if origin else LotIndex()
+        if before := {x.id: lot_s for x in lessons if (lot_s := taken.get((x.id, BEFORE)))}:
+            known |= await self._recall_repeated(lessons, before)
+        known |= await self._recall_repeated(lessons, waiting.find_stored(x.id for x in lessons))
+        return [waiting.place(lesson, known, taken) for lesson in lessons]
 
     async def add(self, questions: Sequence[tuple[Document, Result]]) -> None:
         """Let questions wait under the ids of their replies, which can get a warning.
@@ -141,7 +147,8 @@ class StoredIds:
         known: Known = {}
         with suppress(StateError):  # their ids then begin new lots
             returning = [asked for _, asked in questions if not waiting.is_new(asked.id)]
-            known = await self._recall_repeated(returning, waiting)
+            lots = waiting.find_stored(asked.id for asked in returning)
+            known = await self._recall_repeated(returning, lots)
         is_reused = False  # after a power cut, its result would go to the former readings
         for reply, asked in questions:
             former_s = waiting.add(asked, known)

@@ -16,6 +16,7 @@ from gossipfl.sources.lessons.results.store import NAMELESS
 APART_S: Final = 1e-5
 # After this long without a request, an id is another lot, as with numbers that begin anew each day.
 LOT_PAUSE_S: Final = 12 * HOUR_S
+BEFORE: Final = "before"
 Lots = Mapping[str, list[Result]]
 
 
@@ -36,7 +37,6 @@ class WaitingIds:
         self._waiting = OrderedDict[str, Result]()
         self._unsaved: dict[str, list[Result]] = {}
         self._ended: list[Key] = []  # a request of each lot that no longer waits
-        self._taken: dict[str, float] = {}  # the lots of the present call
         self._call_s: float | None = None
         self._readings = 0
         self._last_s = last_s
@@ -103,8 +103,6 @@ class WaitingIds:
         return request._replace(since_s=time_s, until_s=time_s, id=name)
 
     def begin_call(self) -> None:
-        """The lessons of one call that share an id form a lot, whatever their results are."""
-        self._taken = {}
         self._call_s = None
 
     def take(self, request: Result) -> Result:
@@ -114,22 +112,28 @@ class WaitingIds:
         self._call_s = self._call_s or max(request.since_s, self._last_s + 2 * APART_S)
         return self._stamp(request, self._call_s)
 
-    def place(self, lesson: Result, known: Known) -> Result:
-        """Puts it into its lot, and adds it to `known`. A repeated one replaces its row."""
+    def place(self, lesson: Result, known: Known, taken: LotIndex) -> Result:
+        """Puts it into its lot, and adds it to `known`. A repeated one replaces its row.
+
+        taken: the one lot that its call has for each id, and by (id, BEFORE) the lot before that.
+        """
         name = lesson.id
         newest = self._waiting.get(name)
         last_s = newest.lot_s if newest else self._lots.get(name)
         keys = sought_keys(lesson, last_s)
         last = known.get(name)
-        if former := _find(known, keys):
+        in_lot_before = sought_keys(lesson, taken.get((name, BEFORE)))[:-1]
+        if former := _find(known, in_lot_before + keys):
             former = former._replace(was_asked=former.was_asked and bool(former.values))
             (lesson,) = give_values([former], lesson.values, lesson.given_s, lesson.spellings[1])
-        elif name in self._taken:
-            lesson = lesson._replace(until_s=self._taken[name])
+        elif taken_s := taken.get(name):
+            lesson = lesson._replace(until_s=taken_s)
         elif last and last.values == lesson.values and self._continues(lesson, last):
             lesson = lesson._replace(until_s=last.lot_s)
-        if former is None or lesson.lot_s >= (last_s or 0.0):  # an earlier lot gets no further rows
-            self._taken.setdefault(name, lesson.lot_s)
+        # An earlier lot gets no further rows.
+        if not taken.get(name) and (former is None or lesson.lot_s >= (last_s or 0.0)):
+            taken.put(name, lesson.lot_s)
+            taken.put((name, BEFORE), last_s)
         known.update(dict.fromkeys(keys, lesson))
         return lesson
 
