@@ -6,8 +6,13 @@ from typing import Final
 import attrs
 import trio
 
-from gossipfl.data.quality.sizes import is_comparable
-from gossipfl.data.transforms.statistics import COUNT_MIN, OWNER_BYTES, Moments, MomentSet
+from gossipfl.data.transforms.statistics import (
+    COUNT_MIN,
+    OWNER_BYTES,
+    START_OWNER,
+    Moments,
+    MomentSet,
+)
 from gossipfl.errors import RemoteProtocolError
 from gossipfl.gossip.links.mesh import Mesh, Neighbour
 from gossipfl.protocol.gossip.spreading import Spreading
@@ -149,9 +154,7 @@ class Sharing:
     def withdraw(self) -> None:
         """Make our published statistics harmless. The set only grows, so they become a copy."""
         known = self.moments.of(self._own_key) or self._own
-        others = [
-            x for x in self.moments.entries() if x.owner != self._own_key and is_comparable(x)
-        ]
+        others = [x for x in self.moments.entries() if x.owner not in (self._own_key, START_OWNER)]
         if known is None or not others:
             return
         self._exact = None
