@@ -88,8 +88,9 @@ class EpochRounds(Rounds):
         # Release 0.13 counted only in groups. Elsewhere, any round can have been a training.
         uncounted = 0 if context.agreement.has_groups else self._replica.rounds
         trainings.made = trainings.stored = context.saved.kept.get(EPOCHS, uncounted)
-        self._journal.put(Kept(EPOCHS, trainings.made, can_wait=True))
-        if trainings.planned is not None:  # the rounds that a kill has lost are not made again
+        if trainings.planned is not None:
+            self._journal.put(Kept(EPOCHS, trainings.made, can_wait=True))
+            # The rounds that a kill has lost are not made again.
             self._replica.rounds = max(self._replica.rounds, trainings.made)
 
     async def _settle(self, settle_s: float) -> None:
