@@ -312,8 +312,9 @@ def test_first_weights_are_not_the_result_of_a_training(tmp_path, monkeypatch):
     )
     monkeypatch.chdir(tmp_path)
     app = AppSpec(numpy_client="only_fit:Client")
+    assert app.manifest("lab", 0, ClusterSpec(), set()).initial()[0] > 36
     with pytest.raises(ConfigError, match="--arrays"):
-        app.manifest("lab", 0, ClusterSpec(), set())
+        app.manifest("lab", 0, ClusterSpec(secure_aggregation=True), set())
 
 
 MASKED = """
