@@ -29,7 +29,8 @@ from zeroconf import (
 )
 from zeroconf._engine import AsyncEngine
 
-from gossipfl.common.systems import IS_LINUX, IS_WINDOWS
+from gossipfl.common.systems import IS_LINUX
+from gossipfl.common.systems.connections import share_port
 from gossipfl.common.systems.forks import postponing_forks, withhold
 from gossipfl.transports.discovery import Announcement, Pay, Sighting
 from gossipfl.transports.interfaces import Interface, interfaces, own_addresses, version_of
@@ -237,9 +238,7 @@ def _open_socket(interface: Interface, version: int) -> socket.socket:
     with postponing_forks():
         sock = withhold(socket.socket(family, socket.SOCK_DGRAM))
     try:
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if not IS_WINDOWS:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        share_port(sock)
         bound = GROUPS[version] if IS_LINUX else ""
         group = socket.inet_pton(family, GROUPS[version])
         if version == 4:

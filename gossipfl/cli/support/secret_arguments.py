@@ -43,7 +43,9 @@ def _show_arguments(shown: Sequence[bytes]) -> None:
     # The library finds the arguments by the first variable of the environment. There can be none,
     # or Python can have replaced it. The command then starts again, once, with one.
     if not setproctitle.getproctitle() and _NAME not in os.environ:
-        os.execve(sys.executable, sys.orig_argv, {_NAME: name, **os.environ})
+        from gossipfl.common.systems.processes import start_again
+
+        start_again({_NAME: name, **os.environ})
     setproctitle.setproctitle(b" ".join([*interpreter, *shown]).decode(errors="replace"))
     setproctitle.setthreadtitle(os.environ.pop(_NAME, name))  # `pgrep` looks for the old name
 

@@ -1,4 +1,4 @@
-"""Finds the user at the other end of a TCP connection within this computer."""
+"""Shares ports, and finds the user at the other end of a TCP connection within this computer."""
 
 import socket
 import struct
@@ -77,3 +77,10 @@ def _is_own(ends: list[tuple[str, int]]) -> bool:
 
 def _plain(host: str, port: int) -> tuple[str, int]:
     return host.removeprefix(_MAPPED), port
+
+
+def share_port(sock: socket.socket) -> None:
+    """Lets other programs bind the port of this UDP socket too."""
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    if sys.platform != "win32":
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)

@@ -77,6 +77,11 @@ def _send(pid: int, number: signal.Signals) -> None:
         os.kill(pid, number)
 
 
+def start_again(environment: dict[str, str]) -> None:
+    """Replaces this process by the same command. Not for Windows, which would start another."""
+    os.execve(sys.executable, sys.orig_argv, environment)
+
+
 def usable_cores() -> int:
     return len(os.sched_getaffinity(0)) if IS_LINUX else os.cpu_count() or 1
 
