@@ -232,7 +232,7 @@ def _name(node: ast.AST) -> str:
 
 
 def _num_rounds(node: ast.AST) -> ast.AST | None:
-    """That argument of a `ServerConfig` or of a strategy's `start`, or else Flower's default."""
+    """The `num_rounds` of a `ServerConfig` or of a strategy's `start`, or Flower's default."""
     if not isinstance(node, ast.Call):
         return None
     named = {each.arg: each.value for each in node.keywords}

@@ -316,7 +316,7 @@ class Node:
         self.stop()
 
     def wait(self, rounds: int | None = None, timeout_s: float | None = None) -> None:
-        """Wait until the node has made this many rounds or all of its Flower project, or ends.
+        """Wait until the node has made this many rounds, finished its Flower project, or ended.
 
         Rounds of earlier starts count. Before the admission, each interval with a model does.
         Only for nodes in a thread.

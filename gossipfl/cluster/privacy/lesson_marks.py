@@ -82,7 +82,7 @@ class Marks:
         return Marks(self.store, self.arrivals, only(self.table, chosen[:, None]))
 
     def find_changes(self, used: UsedRows) -> dict[str, Keys]:
-        """The arrays that make all of them kept ones."""
+        """The arrays that `used` needs to keep all these marks. Empty if it has them."""
         arrivals = self.arrivals.view(np.uint64)
         former = np.column_stack([arrivals, self.table[:, :FORMER_FIELDS]]).ravel()
         further = np.column_stack([arrivals, self.table[:, FORMER_FIELDS:]]).ravel()

@@ -19,7 +19,7 @@ from gossipfl.data.sampling.readings import Readings
 
 # These precede the name of a store in `privacy.rows`. The first array has the rows of the log that
 # can have been read, as from `_describe`. The second has each kept lesson's arrival, whether it
-# repeats such a row, and its hash, which so outlasts a withdrawal.
+# repeats such a row, and its hash. The hash stays after a withdrawal.
 LOG: Final = "log "
 TAUGHT: Final = "taught "
 

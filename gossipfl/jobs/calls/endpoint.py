@@ -339,7 +339,7 @@ class Endpoint:
         return in_order
 
     def _find_followed(self, results: dict[int, Any]) -> dict[int, int]:
-        """A lot can be large, so only the last valid result for an id is read. This finds it."""
+        """Maps each result to the last valid one for its id, so a large lot is read only once."""
         names = {}
         for place, request in results.items():
             with suppress(Refusal):

@@ -44,11 +44,11 @@ DEVIATION_MIN: Final = 0.1
 # A column with a smaller deviation is used only if it explains the targets. Otherwise its magnified
 # noise gets a weight, which decides every answer once the column moves as on other devices.
 NARROW: Final = 0.03
-# That takes this share of their variance, times the rows. Chance gives about 5, and once in a
-# thousand columns this much.
+# The least share of the targets' variance that it has to explain, times the number of rows. Noise
+# gives about 5, and reaches this limit in one of a thousand columns.
 EXPLAINED_ROWS: Final = 20.0
-# A slow drift also seems to explain classes that last for many rows. So this part of that share has
-# to remain beside the other columns.
+# A slow drift also seems to explain classes that last for many rows. So this part of the explained
+# variance has to remain after a regression on the other columns.
 OWN_SHARE: Final = 0.5
 # Of a translation, for each row. With less, a piece that few rows touch spoils answers beyond them.
 PIECES_PENALTY: Final = 1e-3
